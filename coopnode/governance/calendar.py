@@ -40,7 +40,8 @@ def iter_events(
             start = to_datetime(time_ms)
             if start is None:
                 continue
-            description = f"Proposed by {proposal.proposer_name}. Details: coopnode vote show {proposal.id[:12]}"
+            proposer = f"Proposed by {proposal.proposer_name}. " if proposal.proposer else ""
+            description = f"{proposer}Details: coopnode vote show {proposal.id[:12]}"
             reminder = REMINDER if name == "closes" and proposal.id in awaiting_ballot else None
             event = build_event(f"{name}-{proposal.id}", start, title, description, now_ms, reminder=reminder)
             event.add("transp", "TRANSPARENT")

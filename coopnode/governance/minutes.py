@@ -25,7 +25,7 @@ from coopnode.governance.schemas import (
     TallySchema,
 )
 from coopnode.governance.supersession import DecisionLog
-from coopnode.protocol.governance import block_validation, blocks, reconvene, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, statements, visibility
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.polls import PollState
@@ -64,6 +64,8 @@ class ChainSummary:
     last_tallies: Mapping[bytes, tuple[BlockSummary, BlockChange]]
     """Poll ID -> the block and the change that record its latest tally."""
     decisions: DecisionLog
+    public_polls: frozenset[bytes] = frozenset()
+    """IDs of the polls that opened while the charter chose full publicity."""
 
 
 class MinutesCache:
@@ -91,7 +93,7 @@ class MinutesCache:
         while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
             # Work on copies, because other threads may be reading the cached summary.
             state, summaries, last_tallies = chain.state, list(chain.blocks), dict(chain.last_tallies)
-            decisions = chain.decisions
+            decisions, public_polls = chain.decisions, set(chain.public_polls)
             for certificate in map(blocks.decode_certificate, certificates):
                 signers = tuple(sorted(vote.member_id for vote in certificate.finals))
                 for block, before, after in replay_certificate(certificate, state, identities):
@@ -101,9 +103,10 @@ class MinutesCache:
                     for change in summary.changes:
                         if change.poll is not None and change.tally is not None:
                             last_tallies[change.poll.poll_id] = summary, change
+                    public_polls.update(visibility.iter_public_openings(before, after))
                     state, decisions = after, decisions.with_block(before, after)
                     self._names.update(_iter_applicants(block))
-            chain = ChainSummary(state, tuple(summaries), last_tallies, decisions)
+            chain = ChainSummary(state, tuple(summaries), last_tallies, decisions, frozenset(public_polls))
         self._cached = chain
         return chain
 

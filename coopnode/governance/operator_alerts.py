@@ -25,8 +25,11 @@ TERM_WARNING_MS = 30 * DAY_MS
 """How long before the end of a term the warning appears."""
 
 
-def get_alerts(tx: Transaction, context: NodeContext) -> list[OperatorAlert]:
-    """Return current alerts, each with its text and the related proposal, if any."""
+def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False) -> list[OperatorAlert]:
+    """Return current alerts, each with its text and the related proposal, if any.
+
+    With `is_public`, they are worded for a page that anyone can open, and say nothing about a proposal.
+    """
     membership = context.membership
     storage_alerts = []
     if context.database.write_error:
@@ -35,10 +38,10 @@ def get_alerts(tx: Transaction, context: NodeContext) -> list[OperatorAlert]:
         storage_alerts.append(OperatorAlert(_format_low_disk_warning()))
     if membership is None or not context.is_member:
         return storage_alerts
-    alerts = [
-        *storage_alerts,
-        *(_build_takeover_alert(tx, context, proposal) for proposal in _iter_rekey_proposals(tx, context)),
-    ]
+    takeovers = [_build_takeover_alert(tx, context, proposal) for proposal in _iter_rekey_proposals(tx, context)]
+    if takeovers and is_public:
+        takeovers = [OperatorAlert(_("An urgent message is waiting for you. Log in to read it."))]
+    alerts = [*storage_alerts, *takeovers]
     identity = membership.get_identity(context.member_id)
     if identity is not None and identity.is_frozen:
         text = _(

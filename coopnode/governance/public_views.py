@@ -1,22 +1,23 @@
-"""Public read-only views of governance data, shared by the API and the web pages.
+"""Read-only views of governance data, shared by the API and the web pages.
 
-An instance is created per request and reads one database snapshot. Data that concerns only the node's operator is left
-out.
+An instance is created per request and reads one database snapshot. Members' business is left out unless the
+reader is this node's member; see `redaction`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.governance import minutes
+from coopnode.governance import minutes, redaction
 from coopnode.governance.labels import PhraseRenderer
 from coopnode.governance.minutes import BlockSummary
+from coopnode.governance.redaction import ProposalT
 from coopnode.governance.schemas import (
     DatedMinutesEntrySchema,
     MinutesBlockSchema,
@@ -32,7 +33,10 @@ from coopnode.storage import Transaction
 
 
 class PublicGovernanceView:
-    """Public governance queries for one request. `format_message` turns entries of the minutes into text."""
+    """Governance queries for one request. `format_message` turns entries of the minutes into text.
+
+    Set `is_member` only for a reader who has logged in. The `governance` attribute is never redacted.
+    """
 
     def __init__(
         self,
@@ -40,7 +44,10 @@ class PublicGovernanceView:
         context: NodeContext,
         catalog: CatalogReader,
         format_message: Callable[[Message], str] = Message.translate,
+        *,
+        is_member: bool = False,
     ) -> None:
+        self.is_member = is_member
         self._minutes = minutes.get_minutes_cache(context)
         self._renderer = PhraseRenderer(
             lambda member_id: self._minutes.get_member_name(catalog, member_id), format_message
@@ -50,12 +57,12 @@ class PublicGovernanceView:
     def list_proposals(self, limit: int, offset: int) -> ProposalListResponse:
         """Return a page of proposals: open, then other active ones, then finished ones newest first."""
         polls = sorted(self.governance.list_polls(), key=_proposal_sort_key)
-        proposals = tuple(polls[offset : offset + limit])
+        proposals = tuple(map(self.redact, polls[offset : offset + limit]))
         return ProposalListResponse(total=len(polls), limit=limit, offset=offset, proposals=proposals)
 
     def get_proposal(self, proposal_id: bytes) -> ProposalDetailResponse:
         """Return a proposal with its text, ballots, comments and entries in the minutes. Raises NotFoundError."""
-        details = self.governance.serialize_detail(self.governance.require_proposal(proposal_id))
+        details = self.redact(self.governance.serialize_detail(self.governance.require_proposal(proposal_id)))
         entries = tuple(
             DatedMinutesEntrySchema(**asdict(entry), block=block.slot, time_ms=block.time_ms)
             for block in self._get_blocks()
@@ -91,15 +98,29 @@ class PublicGovernanceView:
     def list_members(self, limit: int, offset: int) -> RosterResponse:
         """Return a page of all current and former members, in order of joining."""
         members = self.governance.list_roster()
+        if not self.is_member:
+            members = [replace(member, absent_since_ms=None) for member in members]
         return RosterResponse(
             total=len(members), limit=limit, offset=offset, members=tuple(members[offset : offset + limit])
         )
+
+    def redact(self, proposal: ProposalT) -> ProposalT:
+        """Return as much of a proposal as the reader may see."""
+        return proposal if self.is_member else redaction.redact_proposal(proposal, self.governance.chain)
 
     def _get_blocks(self) -> Sequence[BlockSummary]:
         return self.governance.chain.blocks
 
     def _serialize_block(self, block: BlockSummary, *, all_voters: bool = True) -> MinutesBlockSchema:
-        return minutes.serialize_block(block, self.governance.chain.decisions, self._renderer, all_voters=all_voters)
+        chain = self.governance.chain
+        serialized = minutes.serialize_block(block, chain.decisions, self._renderer, all_voters=all_voters)
+        if self.is_member:
+            return serialized
+        entries = (
+            redaction.redact_entry(entry, change, chain, self._renderer)
+            for entry, change in zip(serialized.entries, block.changes, strict=True)
+        )
+        return replace(serialized, entries=tuple(filter(None, entries)))
 
 
 def _proposal_sort_key(proposal: ProposalSchema) -> tuple[int, int]:

@@ -106,7 +106,7 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
 
     id: HexHash
     title: str
-    proposer: MemberId
+    proposer: Annotated[MemberId | None, describe_field("Null if the proposal is for members only.")]
     proposer_name: str
     updated_at_ms: TimestampMs
     method: Literal["yes_no", "number", "approval", "score", "star", "ranked"]
@@ -115,6 +115,13 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
         str | None, describe_field("Decision class; null if the proposal cannot currently be put to a vote.")
     ]
     hidden: Annotated[bool, describe_field("Whether results are hidden until the poll closes.")]
+    is_public: Annotated[
+        bool,
+        describe_field(
+            "Whether the charter has made this poll fully public. Otherwise the API omits ballots, discussion and "
+            "provisional results, and the wording of a proposal about a person."
+        ),
+    ]
     review_ms: int | None
     state: Annotated[
         ProposalStateName,
@@ -311,7 +318,7 @@ class MembershipSchema(ApiResponse, frozen=True, kw_only=True):
     status: MembershipStatusName
     since_ms: TimestampMs
     invited_by: Annotated[str | None, describe_field("The inviting member; null for a founder.")]
-    absent_since_ms: int | None
+    absent_since_ms: Annotated[int | None, describe_field("For members only; always null in the API.")]
     votes_from_ms: int | None
     suspended_until_ms: int | None
     criteria: Annotated[tuple[str, ...], describe_field("Voted criteria that enough members have attested.")]

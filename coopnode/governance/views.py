@@ -34,7 +34,7 @@ from coopnode.governance.schemas import (
     VotingRuleSchema,
 )
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, parameters, statements
+from coopnode.protocol.governance import effects, parameters, statements, visibility
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
@@ -113,6 +113,7 @@ class GovernanceView:
             effect=labels.serialize_effect(fields["effect"], self.get_member_name),
             decision=self._get_decision_class(proposal, poll, outcome),
             hidden=fields["hidden"],
+            is_public=self._is_public(proposal),
             review_ms=fields["review_ms"] or None,
             state=self.get_state(poll_id),
             opens_ms=None if poll is None else poll.opens_at_ms,
@@ -251,6 +252,15 @@ class GovernanceView:
         ]
 
     # Helpers
+
+    def _is_public(self, proposal: SignedStatement) -> bool:
+        """Return whether a poll was fully public when it opened, or would be if it opened now."""
+        if "publicity" not in self._state.policy_entries:  # spares most co-ops the replay of the chain
+            return False
+        poll_id, replayed = proposal.statement_id, self.chain.state
+        if poll_id in replayed.polls or poll_id in replayed.outcomes:
+            return poll_id in self.chain.public_polls
+        return visibility.allows_publicity(replayed, proposal)
 
     def _serialize_parameter(self, name: str) -> PolicyParameterSchema:
         parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)

@@ -187,7 +187,7 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
 @vote.command("cast")
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
-@click.option("--reason", default="", help="Your reason, visible to everyone.")
+@click.option("--reason", default="", help="Your reason, visible to those who see your ballot.")
 @json_option
 @with_examples(
     "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
@@ -200,7 +200,8 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
-    its points. Ballots are visible to all members. The command waits a few seconds for the tellers to confirm yours.
+    its points. All members see your ballot; the public sees only totals, unless the charter chooses full publicity.
+    The command waits a few seconds for the tellers to confirm yours.
     """
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
@@ -208,6 +209,11 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         output.print_json(result)
         return
     output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
+    output.print_line(
+        "Anyone on the internet can see your name, your vote and your reason."
+        if result.is_public
+        else "All members, including those who join later, can see it. The public sees only the totals."
+    )
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
     output.print_line(f"The poll is open until {output.format_time(result.closes_ms or 0)}. {result.tally.turnout}.")

@@ -5,6 +5,8 @@ See protocol/spec/consensus.md, section 17.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
@@ -35,6 +37,13 @@ def allows_publicity(state: CoopState, proposal: SignedStatement) -> bool:
         parameters.get_choice_parameter(state.policy, "publicity") == "public"
         and state.policy_entries["publicity"].since_ms <= proposal.revision // 1_000
     )
+
+
+def iter_public_openings(before: CoopState, after: CoopState) -> Iterator[bytes]:
+    """Yield the IDs of the fully public polls that a block opens. No later change of the charter affects them."""
+    for poll_id in after.polls.keys() - before.polls.keys():
+        if all(allows_publicity(state, after.polls[poll_id].proposal) for state in (before, after)):
+            yield poll_id
 
 
 def is_public_key(key: bytes) -> bool:

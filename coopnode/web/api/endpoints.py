@@ -316,7 +316,7 @@ PROPOSALS = ApiEndpoint(
 PROPOSAL = ApiEndpoint(
     "proposal",
     "/api/v1/proposals/{id}",
-    "Get a proposal with its text, rule, ballots, comments and minutes.",
+    "Get a proposal with its rule and minutes, and as much of its text, ballots and comments as is public.",
     governance_schemas.ProposalDetailResponse,
     can_return_404=True,
 )

@@ -1,6 +1,6 @@
 """Public read-only governance API: proposals, minutes, policies, tellers and state proofs.
 
-Clients are anonymous, so data that concerns only the node's operator is left out.
+Clients are anonymous, so members' business is left out, whatever cookies a request carries.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.governance import calendar
 from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.governance.schemas import CharterResponse, MinutesRequest, PolicyResponse
-from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DEFAULT_RULES
 from coopnode.storage import Transaction
@@ -91,7 +90,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         membership = require_coop(node)
 
         def build(tx: Transaction) -> str:
-            polls = GovernanceView(tx, node.context, CatalogReader(tx, node.context, cache)).list_polls()
+            views = PublicGovernanceView(tx, node.context, CatalogReader(tx, node.context, cache))
+            polls = map(views.redact, views.governance.list_polls())
             return calendar.render_feed(membership.roster.name, polls, node.context.env.now_ms())
 
         body = (await node.read(build)).encode()

@@ -23,7 +23,7 @@ from coopnode.catalog.schemas import ChangeStreamRequest, ListingExportRequest
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.governance import minutes
+from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
@@ -195,18 +195,14 @@ async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
         )
 
     def read_opened_polls(tx: Transaction) -> list[Json]:
-        blocks = minutes.get_minutes_cache(node.context).get_blocks(tx, node.context)
-        polls = [
-            change.poll
-            for block in blocks
-            if block.slot == event.block_slot
-            for change in block.changes
-            if change.kind == "opened"
-        ]
+        views = PublicGovernanceView(tx, node.context, CatalogReader(tx, node.context))
+        if all(block.slot != event.block_slot for block in views.governance.chain.blocks):
+            return []
+        entries = views.get_block(str(event.block_slot)).entries
         return [
-            {"kind": "poll", "proposal": poll.poll_id.hex(), "title": poll.proposal.fields["title"]}
-            for poll in polls
-            if poll
+            {"kind": "poll", "proposal": entry.poll, "title": entry.title}
+            for entry in entries
+            if entry.kind == "opened"
         ]
 
     poll_events = [_encode_event(poll) for poll in await node.read(read_opened_polls)]

@@ -73,6 +73,12 @@ def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
     return PageVisitor(path, request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), ""))
 
 
+def has_session(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> bool:
+    """Return whether the visitor is logged in as this node's member."""
+    token = visitor.session_token
+    return bool(token) and admin_sessions.find_session(tx, token, node.context.env.now_ms()) is not None
+
+
 def _create_jinja_environment() -> jinja2.Environment:
     jinja_env = jinja2.Environment(
         loader=jinja2.PackageLoader("coopnode.web"),
@@ -158,30 +164,27 @@ async def render_page(
         return _render_html(visitor, 200, "no_coop.html", node=node.context.config.name)
 
     def render(tx: Transaction) -> web.Response:
-        session = (
-            admin_sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
-            if visitor.session_token
-            else None
-        )
+        is_logged_in = has_session(tx, node, visitor)
         # Member prices are confidential, so they are loaded only for a logged-in member.
-        catalog = CatalogReader(tx, node.context, cache, None if session is None else MemberPrices(tx, node.context))
+        catalog = CatalogReader(tx, node.context, cache, MemberPrices(tx, node.context) if is_logged_in else None)
         common = {
             "coop": membership.roster.name,
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
-            "alerts": get_alerts(tx, node.context),
+            "alerts": get_alerts(tx, node.context, is_public=not is_logged_in),
             "cut_off_since_ms": catalog.version.cut_off_since_ms,
             "images": node.context.config.images,
             "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
-            "is_logged_in": session is not None,
-            "orders_waiting": 0
-            if session is None
-            else tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)),
-            "form_token": "" if session is None else admin_sessions.get_csrf_token(visitor.session_token),
+            "is_logged_in": is_logged_in,
+            "orders_waiting": tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)) if is_logged_in else 0,
+            "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",
         }
-        return _render_html(visitor, status, template, **common, **build(tx, catalog))
+        page = _render_html(visitor, status, template, **common, **build(tx, catalog))
+        if is_logged_in:  # any page can then show members' business
+            page.headers.update({"Cache-Control": "no-store", "X-Robots-Tag": "noindex"})
+        return page
 
     response = await node.read(render)
     if cacheable:

@@ -22,7 +22,6 @@ from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import brands
-from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -34,6 +33,7 @@ from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services import search_forwarding
+from coopnode.web.shop.governance import create_view
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
 PRODUCTS_PER_PAGE = 20
@@ -54,7 +54,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            views = PublicGovernanceView(tx, node.context, catalog)
+            views = create_view(node, request, tx, catalog)
             featured = get_search_service().search(tx, SearchQuery(limit=HOME_FEATURED))
             members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
             new_members = [

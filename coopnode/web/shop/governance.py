@@ -1,7 +1,7 @@
 """Public governance pages: proposals, the co-op and its charter, policies and minutes.
 
-Logged-in members also see ballot forms, which post to the admin routes. Finalized results and this node's provisional
-tallies are always shown separately.
+Logged-in members also see members' business and ballot forms, which post to the admin routes. Finalized results and
+this node's provisional tallies are always shown separately.
 """
 
 from __future__ import annotations
@@ -23,11 +23,19 @@ from coopnode.web.admin import governance as governance_admin
 from coopnode.web.admin.auth import get_flash_message
 from coopnode.web.api import catalog, governance
 from coopnode.web.rendering.filters import render_message
-from coopnode.web.rendering.templates import render_page
+from coopnode.web.rendering.templates import get_visitor, has_session, render_page
 
 POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
 CHARTED_POLICY = "fee_bp"
 """The policy parameter whose history is charted prominently: the fee that every member pays."""
+
+
+def create_view(
+    node: NodeRuntime, request: web.Request, tx: Transaction, catalog: CatalogReader
+) -> PublicGovernanceView:
+    """Return the view of governance data that a page's visitor may see."""
+    is_member = has_session(tx, node, get_visitor(request, node))
+    return PublicGovernanceView(tx, node.context, catalog, render_message, is_member=is_member)
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
@@ -41,7 +49,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
             cache,
             request,
             template,
-            lambda tx, catalog: build(PublicGovernanceView(tx, node.context, catalog, render_message)),
+            lambda tx, catalog: build(create_view(node, request, tx, catalog)),
         )
 
     async def show_proposals(request: web.Request) -> web.Response:
@@ -57,7 +65,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
         connected = liveness.list_connected_members(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            views = PublicGovernanceView(tx, node.context, catalog, render_message)
+            views = create_view(node, request, tx, catalog)
             return {
                 "proposal": views.get_proposal(proposal_id),
                 "ballot_form": governance_admin.build_ballot_form(tx, node.context, views.governance, proposal_id),

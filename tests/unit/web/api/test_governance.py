@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
 from coopnode.protocol.governance import state_proofs
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 from tests.unit.web.harness import MemberNode, RunningNode, running_node
@@ -21,7 +21,9 @@ FEE_EFFECT = {"kind": "set_by_median", "name": "fee_bp"}
 
 
 @pytest.fixture
-def four_members(net: InMemoryCoop) -> InMemoryCoop:
+def four_members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
+    """A co-op whose charter chooses full publicity. See test_members_only.py for the default."""
+    set_initial_policy(monkeypatch, {"publicity": "public"})
     net.create_coop(*MEMBER_NAMES)
     for name in MEMBER_NAMES:
         net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))

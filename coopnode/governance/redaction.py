@@ -1,0 +1,169 @@
+"""What outsiders see of proposals and minutes. See protocol/spec/consensus.md, section 17.1.
+
+Everything here is an allow list: a field or a kind of entry that is not named stays with the members.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from functools import cache
+from string import ascii_uppercase
+from typing import Any, TypeVar
+
+import msgspec.inspect
+from msgspec import Struct, structs
+
+from coopnode.common.i18n import _
+from coopnode.governance import labels
+from coopnode.governance.block_summary import BlockChange
+from coopnode.governance.labels import PhraseRenderer, make_phrase
+from coopnode.governance.minutes import ChainSummary
+from coopnode.governance.schemas import (
+    LaterDecisionSchema,
+    MinutesEntrySchema,
+    ProposalEffectSchema,
+    ProposalSchema,
+    TallySchema,
+)
+from coopnode.protocol.governance.visibility import is_about_person
+
+StructT = TypeVar("StructT", bound=Struct)
+ProposalT = TypeVar("ProposalT", bound=ProposalSchema)
+
+_PROGRESS_FIELDS = frozenset(
+    {"id", "updated_at_ms", "method", "decision", "hidden", "state", "opens_ms", "closes_ms", "enact_ms", "block"}
+    | {"is_final", "seats", "rule", "required_seconders"}
+)
+_WORDING_FIELDS = frozenset(
+    {"title", "proposer", "proposer_name", "effect", "review_ms", "text", "options", "allowed_range", "warnings"}
+)
+_TURNOUT_FIELDS = frozenset({"eligible", "voters", "quorum", "turnout"})
+_STATE_ENTRY_KINDS = frozenset(
+    {"founded", "policy", "rule", "joined", "member", "fault", "office", "tellers", "attested"}
+)
+"""Kinds of entry in the minutes that only describe a change of the public state."""
+_POLL_ENTRY_KINDS = frozenset({"opened", "enacted", "ended"})
+
+
+def get_neutral_title(effect_kind: str) -> str:
+    """Return what outsiders see instead of the title of a proposal about a person."""
+    titles = {
+        "elect": _("Election"),
+        "recall": _("Recall from office"),
+        "admit": _("Admission of a member"),
+        "reinstate": _("Reinstatement of a member"),
+        "rekey": _("Replacement of a member's key"),
+        "suspend": _("Suspension of a member"),
+        "expel": _("Expulsion of a member"),
+        "appeal": _("Appeal against an expulsion"),
+    }
+    return titles.get(effect_kind) or _("Decision about a person")
+
+
+def redact_proposal(proposal: ProposalT, chain: ChainSummary) -> ProposalT:
+    """Return the summary or the details of a proposal as outsiders see them."""
+    successors, kind = _redact_successors(proposal.superseded_by, chain), proposal.effect.kind
+    if proposal.is_public:
+        # A warning can quote a conflicting proposal, which may be private.
+        hidden = {"warnings"} if is_about_person(kind) else set()
+        return _keep(proposal, set(proposal.__struct_fields__) - hidden, superseded_by=successors)
+    count = chain.last_tallies.get(bytes.fromhex(proposal.id), (None, None))[1]
+    # Two counts that differ by one ballot would reveal it, so only the count that ends the voting is public.
+    if count is not None and count.is_decisive:
+        tally = _serialize_totals(count)
+    else:
+        tally = None if proposal.tally is None else _keep(proposal.tally, _TURNOUT_FIELDS)
+    if not is_about_person(kind):
+        return _keep(proposal, _PROGRESS_FIELDS | _WORDING_FIELDS, tally=tally, superseded_by=successors)
+    title, effect = get_neutral_title(kind), ProposalEffectSchema(kind=kind, text=_("makes a decision about a person"))
+    return _keep(proposal, _PROGRESS_FIELDS, title=title, effect=effect, tally=tally, superseded_by=successors)
+
+
+def redact_entry(
+    entry: MinutesEntrySchema, change: BlockChange, chain: ChainSummary, renderer: PhraseRenderer
+) -> MinutesEntrySchema | None:
+    """Return the entry of the minutes for `change` as outsiders see it, or None if they do not."""
+    poll, successors = change.poll, _redact_successors(entry.superseded_by, chain)
+    if poll is None:
+        return _keep(entry, {"kind", "text"}) if change.kind in _STATE_ENTRY_KINDS else None
+    if poll.poll_id in chain.public_polls:
+        return structs.replace(entry, superseded_by=successors)
+    if change.kind not in _POLL_ENTRY_KINDS and not change.is_decisive:
+        return None
+    fields, tally = {"kind", "poll", "standing"}, _serialize_totals(change)
+    if not is_about_person(poll.effect["kind"]):
+        return _keep(entry, fields | {"text", "title", "wording"}, tally=tally, superseded_by=successors)
+    title = get_neutral_title(poll.effect["kind"])
+    text = renderer.render(_describe_neutrally(change.kind, title, tally))
+    return _keep(entry, fields, text=text, title=title, tally=tally, superseded_by=successors)
+
+
+def _describe_neutrally(kind: str, title: str, tally: TallySchema | None) -> labels.Phrase:
+    if tally is not None:
+        return make_phrase(
+            "{title}: {result}. {turnout}. {consequence}",
+            title=title,
+            result=tally.text,
+            turnout=tally.turnout,
+            consequence=make_phrase("Passed.") if tally.passed else make_phrase("Not passed."),
+        )
+    return {
+        "opened": make_phrase("Poll opened: {title}.", title=title),
+        "enacted": make_phrase("Took effect: {title}.", title=title),
+        "ended": make_phrase(
+            "{title} passed but does not take effect: it was overturned or is no longer possible.", title=title
+        ),
+    }[kind]
+
+
+def _serialize_totals(change: BlockChange) -> TallySchema | None:
+    """Return the count that a change records, with candidates lettered instead of named."""
+    if change.poll is None or change.tally is None:
+        return None
+    fields: Mapping[str, Any] = change.poll.proposal.fields
+    if is_about_person(change.poll.effect["kind"]):
+        numbers = range(len(fields["options"]))
+        fields = {**fields, "options": [_("Candidate {letter}", letter=_format_letter(number)) for number in numbers]}
+    return labels.serialize_tally(change.tally, fields)
+
+
+def _format_letter(index: int) -> str:
+    """Return A to Z, then AA, BB and so on. A number could be mistaken for the votes that follow it."""
+    return ascii_uppercase[index % 26] * (index // 26 + 1)
+
+
+def _redact_successors(
+    successors: tuple[LaterDecisionSchema, ...], chain: ChainSummary
+) -> tuple[LaterDecisionSchema, ...]:
+    def redact(later: LaterDecisionSchema) -> LaterDecisionSchema:
+        poll_id = bytes.fromhex(later.id)
+        poll = chain.last_tallies[poll_id][1].poll
+        kind = "" if poll is None else poll.effect["kind"]
+        is_visible = poll_id in chain.public_polls or not is_about_person(kind)
+        return later if is_visible else structs.replace(later, title=get_neutral_title(kind))
+
+    return tuple(map(redact, successors))
+
+
+def _keep(value: StructT, names: Collection[str], **replacements: Any) -> StructT:
+    """Return a copy with the fields in `names` and `replacements`. All others are None, if allowed, or empty."""
+    nullable = _list_nullable_fields(type(value))
+    emptied = {
+        name: None if name in nullable else _keep(item, ()) if isinstance(item, Struct) else type(item)()
+        for name, item in structs.asdict(value).items()
+        if name not in names and name not in replacements
+    }
+    return structs.replace(value, **emptied, **replacements)
+
+
+@cache
+def _list_nullable_fields(struct_type: type[Struct]) -> frozenset[str]:
+    info = msgspec.inspect.type_info(struct_type)
+    assert isinstance(info, msgspec.inspect.StructType)
+    types = {
+        field.name: field.type.type if isinstance(field.type, msgspec.inspect.Metadata) else field.type
+        for field in info.fields
+    }
+    return frozenset(
+        name for name, item in types.items() if isinstance(item, msgspec.inspect.UnionType) and item.includes_none
+    )

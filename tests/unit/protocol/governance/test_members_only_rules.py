@@ -1,0 +1,34 @@
+"""What the public may see of a co-op's decisions."""
+
+from dataclasses import replace
+
+from coopnode.protocol.governance.effects import EFFECTS
+from coopnode.protocol.governance.state import CoopState, PolicyEntry
+from coopnode.protocol.governance.visibility import is_about_person, iter_public_openings
+from tests.unit.protocol.builders import make_coop
+
+
+def test_effects_about_a_person() -> None:
+    personal = {"elect", "recall", "admit", "reinstate", "rekey", "suspend", "expel", "appeal"}
+    assert {kind for kind in EFFECTS if is_about_person(kind)} == personal
+
+
+def test_unknown_effect_counts_as_personal() -> None:
+    assert is_about_person("censure")
+
+
+def test_poll_is_public_only_if_publicity_preceded_the_proposal_and_the_opening_block() -> None:
+    coop = make_coop(2)
+    proposal = coop.make_proposal()
+    before, written_ms = coop.state, proposal.revision // 1_000
+    after = coop.commit_block(coop.make_open_action(proposal))
+
+    def with_publicity(state: CoopState, since_ms: int) -> CoopState:
+        return replace(state, policy_entries={"publicity": PolicyEntry("public", 0, since_ms)})
+
+    def list_public(since_ms: int) -> list[bytes]:
+        return list(iter_public_openings(with_publicity(before, since_ms), with_publicity(after, since_ms)))
+
+    assert list_public(written_ms) == [proposal.statement_id]
+    assert list_public(written_ms + 1) == []
+    assert list(iter_public_openings(before, with_publicity(after, written_ms))) == []
