@@ -57,7 +57,7 @@ def test_five_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path:
     for shop in shops:
         tally = wait_until(
             lambda shop=shop: (
-                count_yes_no(current := shop.get(f"/api/v1/proposals/{proposal}")["tally"]) == [4, 0] and current
+                count_yes_no(current := shop.cli_json("vote", "show", proposal)["tally"]) == [4, 0] and current
             ),  # type: ignore[misc]
             "the tallies to match",
         )

@@ -109,7 +109,7 @@ def hold_vote(proposer: ShopProcess, shops: list[ShopProcess], text: str) -> Non
         shop.cli("vote", "cast", poll, "yes")
 
     def has_all_ballots(shop: ShopProcess) -> bool:
-        return count_yes_no(shop.get(f"/api/v1/proposals/{poll}")["tally"]) == [len(shops), 0]
+        return count_yes_no(shop.cli_json("vote", "show", poll)["tally"]) == [len(shops), 0]
 
     for shop in shops:
         wait_until(lambda shop=shop: has_all_ballots(shop), f"{shop.home.name} to count all ballots")  # type: ignore[misc]

@@ -1134,6 +1134,46 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/governance/redaction.py",
+        (
+            "    if proposal.is_public:",
+            "    if True:",
+            "unit/web/test_members_only.py::test_anonymous_crawl_finds_no_named_ballot_and_no_accusation",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/request_handlers.py",
+        (
+            "    if entry.is_current:",
+            "    if True:",
+            "unit/web/test_members_only.py::test_peer_endpoints_serve_members_business_only_to_members",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/p2p/tunnel.py",
+        (
+            'DIALER_DOMAIN = "tunnel-dialer"',
+            'DIALER_DOMAIN = "tunnel"',
+            "unit/web/test_members_only.py::test_dialer_proof_is_valid_only_on_its_own_channel",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            "self._env.random_bytes(statements.SALT_BYTES)",
+            "bytes(statements.SALT_BYTES)",
+            "unit/web/test_members_only.py::test_publicly_known_hashes_cover_a_salt",
+        ),
+    ),
+    *_in_file(
+        "coopnode/governance/views.py",
+        (
+            "return poll_id in self.chain.public_polls",
+            "return True",
+            "unit/web/test_members_only.py::test_publicity_applies_only_to_polls_that_open_under_it",
+        ),
+    ),
+    *_in_file(
         "coopnode/governance/ballot_status.py",
         (
             "        if member_id in count.voted:",
