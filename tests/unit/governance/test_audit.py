@@ -47,8 +47,8 @@ def test_valid_chain_has_no_faults(three_members: InMemoryCoop) -> None:
     run_poll(three_members, {"anna": "yes", "bert": "no"})
     report = run_audit(three_members)
     assert (report.block_count, report.last_slot, report.recounted, report.unverified, report.faults) == (
-        6,
-        6,
+        8,
+        8,
         2,
         [],
         [],
@@ -119,8 +119,8 @@ def test_wrong_tally_signed_by_all_tellers_is_detected(
         run_poll(three_members, YES)
     run_poll(three_members, YES)
     report = run_audit(three_members)
-    assert [(fault.block, fault.reason) for fault in report.faults] == [(4, "wrong_count")]
-    assert (report.last_slot, report.recounted) == (6, 2)
+    assert [(fault.block, fault.reason) for fault in report.faults] == [(6, "wrong_count")]
+    assert (report.last_slot, report.recounted) == (8, 2)
     assert report.text.endswith("; 1 fault.")
 
 

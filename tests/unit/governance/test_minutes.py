@@ -59,7 +59,7 @@ def get_entry_texts(blocks: list[dict[str, Any]]) -> list[str]:
 
 def test_minutes_record_founding_and_admissions(four_members: InMemoryCoop) -> None:
     blocks = read_minutes(four_members)
-    assert [block["block"] for block in blocks] == [0, 1, 2, 3]
+    assert [block["block"] for block in blocks] == list(range(7))
     assert get_entry_texts(blocks[:2]) == [
         "The co-op is founded by anna.",
         "bert joins, invited by anna.",
