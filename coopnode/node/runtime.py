@@ -179,6 +179,7 @@ class NodeRuntime:
 
     async def start_coop_services(self) -> None:
         """Start the activities that require a co-op, such as sync and discovery. Idempotent."""
+        self.context.consensus.heartbeats.is_node_running = True
         await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
         invited = await self.read(load_invitation_urls)
         self.peer_client.invitation_urls = invited

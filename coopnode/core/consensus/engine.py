@@ -21,7 +21,7 @@ from coopnode.core.consensus import mempool, own_ballots, resubmit_after_key_cha
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
-from coopnode.core.consensus.teller_replacement import ReconveneCalls, load_calls
+from coopnode.core.consensus.teller_replacement import ReconveneCalls, has_stopped, load_calls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
@@ -258,8 +258,7 @@ class ConsensusEngine:
         if proof:
             return self._get_recovery_rounds(ctx, rounds, proof)
         self._ingest.reconvened_state = None
-        must_stop = any(calls.must_stop(self._member_id, ctx.now_ms) for calls in self._calls_cache[1].values())
-        return None if must_stop else rounds
+        return None if has_stopped(ctx, self._calls_cache[1].values(), self._member_id) else rounds
 
     def _get_recovery_rounds(
         self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]

@@ -9,15 +9,19 @@ protocol/spec/consensus.md §10.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
+from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.protocol.governance import reconvene, statements
 from coopnode.protocol.governance.reconvene import ReconveneRule
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import RECONVENE, SignedStatement
 from coopnode.storage import Transaction
+
+STOPPED_AT_KEY = "teller_stopped_at"
+"""Key in `meta`: the finalized block after which this node stopped signing, because members are reconvening."""
 
 
 @dataclass(slots=True)
@@ -104,6 +108,19 @@ class ReconveneCalls:
             for member_id, confirmation in signers.items()
             if first.setdefault(member_id, confirmation) is not confirmation
         ]
+
+
+def has_stopped(ctx: ValidationContext, all_calls: Iterable[ReconveneCalls], own_id: bytes) -> bool:
+    """Return whether this node signs nothing further in the old teller epoch.
+
+    That lasts until the next finalized block: members who replace their calls may already have been counted in a group.
+    """
+    if ctx.tx.meta.get(STOPPED_AT_KEY) == ctx.roster.block_id:
+        return True
+    must_stop = any(calls.must_stop(own_id, ctx.now_ms) for calls in all_calls)
+    if must_stop:
+        ctx.tx.meta.set(STOPPED_AT_KEY, ctx.roster.block_id)
+    return must_stop
 
 
 def load_calls(tx: Transaction, states: Mapping[bytes, CoopState]) -> dict[bytes, ReconveneCalls]:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, effects, parameters, polls, presence, statements
+from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
@@ -198,7 +198,8 @@ def _require_teller(statement: SignedStatement, state: CoopState) -> None:
 
 def _validate_reconvene(statement: SignedStatement, validation: ValidationContext) -> bytes:
     parent = bytes(statement.fields["parent"])
-    if parent != validation.roster.block_id and not validation.tx.gossip_items.contains(parent):
+    proposals = map(blocks.parse_block, validation.iter_statements(CONSENSUS_TOPIC, statements.BLOCK))
+    if parent != validation.roster.block_id and all(block.block_id != parent for block in proposals):
         raise ProtocolError(
             RejectionReason.WRONG_PARENT, "the parent is neither the latest block nor a known block proposal"
         )

@@ -60,9 +60,10 @@ def get_entry_texts(blocks: list[dict[str, Any]]) -> list[str]:
 def test_minutes_record_founding_and_admissions(four_members: InMemoryCoop) -> None:
     blocks = read_minutes(four_members)
     assert [block["block"] for block in blocks] == list(range(7))
-    assert get_entry_texts(blocks[:2]) == [
+    assert get_entry_texts([*blocks[:2], blocks[4]]) == [
         "The co-op is founded by anna.",
         "bert joins, invited by anna.",
+        "bert runs a node and can be a teller.",
         "The tellers are now anna, bert.",
     ]
     assert (blocks[0]["leader"], blocks[0]["signed_by"]) == (None, [])

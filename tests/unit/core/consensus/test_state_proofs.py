@@ -187,7 +187,9 @@ def test_teller_change_finalized_with_its_parent_is_provable(create_chain: Any) 
     for number in range(2, 7):
         chain.admit(make_member(number))
         first = chain.make_block()
-        second = chain.make_block(chain.make_ready_action(make_member(number)), parent_state=chain.validate_block(first))
+        second = chain.make_block(
+            chain.make_ready_action(make_member(number)), parent_state=chain.validate_block(first)
+        )
         chain.apply_certificate(chain.make_certificate(first, second))
         assert len(chain.state.tellers) == number
         chain.check()

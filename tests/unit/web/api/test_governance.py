@@ -115,7 +115,7 @@ async def test_roster_tellers_charter_and_minutes(four_members: InMemoryCoop) ->
     assert roster["members"][0]["status"] == "active"
     assert (tellers["quorum"], len(tellers["tellers"])) == (3, 4)
     assert {"ordinary", "charter", "expulsion"} <= {entry["decision"] for entry in charter}
-    assert (minutes["total"], len(minutes["blocks"])) == (6, 2)
+    assert (minutes["total"], len(minutes["blocks"])) == (9, 2)
     assert block == minutes["blocks"][0]
     assert block["entries"][0]["poll"] == poll
     assert block["entries"][0]["voted"] == list(MEMBER_NAMES)
