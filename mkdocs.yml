@@ -56,6 +56,7 @@ nav:
   - Members:
       - members/membership.md
       - members/voting.md
+      - members/successor.md
       - members/treasury.md
       - members/group-buys.md
   - Operators:

@@ -256,7 +256,7 @@ class CatalogReader:
         name = self._cache.names.get(member_id)
         if name is None and member_id == self._context.member_id:
             name = self._context.config.name
-        return name or member_id.hex()[:12]
+        return name or self._tx.predecessors.get_member_name(member_id) or member_id.hex()[:12]
 
     def get_named_member(self, member_id: bytes) -> NamedMember:
         """Return a member's ID together with its name."""

@@ -26,6 +26,9 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
 from coopnode.node import registry, upgrade_backup
+from coopnode.node.succession import handover
+from coopnode.node.succession import operations as succession
+from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
 
@@ -43,6 +46,7 @@ class LocalRpcClient:
         if upgrade_notice:
             output.print_note(upgrade_notice)
         try:
+            self._context = handover.complete_handover(self._context)
             # As at node startup: publish pending changes now if no peer needs to be consulted.
             self._context.mark_announced(self._context.write(self._context.process_pending))
         except BaseException:
@@ -59,6 +63,7 @@ class LocalRpcClient:
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
             SearchListings: self._search,
             JoinCoop: self._join_coop,
+            JoinSuccessor: self._join_successor,
             RecoverKeys: self._recover_keys,
         }
         run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
@@ -67,6 +72,10 @@ class LocalRpcClient:
 
     def _join_coop(self, request: JoinCoop) -> JoinResult:
         return asyncio.run(founding.join_coop(self._context, request))
+
+    def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
+        fetched = asyncio.run(succession.fetch_successor(self._context, request))
+        return self._context.write(succession.join_successor, self._context, *fetched)
 
     def _recover_keys(self, request: RecoverKeys) -> RecoveredIdentity:
         member_names = asyncio.run(fetch_chain(self._context, request.invitation))

@@ -6,7 +6,6 @@ thread and sends the resulting `PostCommit`.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -19,6 +18,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core import charter_presets, keystore, local_coop_state, restore_detection
 from coopnode.core.consensus.engine import ConsensusEngine
+from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
@@ -371,24 +371,11 @@ class NodeContext:
         """Create a co-op with this member as its only founder."""
         if self.membership is not None:
             raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
-        identity = self.keys.identity
-        body = blocks.encode_genesis_body(
-            name=name,
-            founders=[self.member_id],
-            time_ms=self.env.now_ms(),
-            nonce=self.env.random_bytes(16),
-            policy=preset.policy,
-            charter={decision: rule.to_row() for decision, rule in preset.rules.items()},
-        )
-        bundle = blocks.encode_genesis_bundle(
-            body,
-            [blocks.sign_genesis(body, self.keys.signing_seed)],
-            [statement.signed.to_bytes() for statement in identity.log],
-        )
         try:
-            self.import_genesis(tx, bundle, hashlib.sha256(body).digest())
+            genesis = sign_sole_genesis(self.keys, self.env, name, policy=preset.policy, rules=preset.rules)
         except ProtocolError as error:
             raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
+        self.import_genesis(tx, genesis.bundle, genesis.coop_id)
         return self.process_pending(tx)
 
     def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:

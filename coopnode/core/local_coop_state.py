@@ -45,6 +45,11 @@ class CoopMembership:
         """The co-op ID."""
         return self.genesis.coop_id
 
+    @property
+    def origin_id(self) -> bytes:
+        """The ID with which direct messages, goal room entries and testimonials are signed."""
+        return self.genesis.origin_id
+
     def get_identity(self, member_id: bytes) -> MemberIdentity | None:
         """Return a member's public keys and key history, or None if they are unknown."""
         return self.identities.get(member_id)

@@ -439,6 +439,13 @@ class CatalogPublisher:
                 published.append(self._sign_head(tx, draft, previous, coop_id))
         return published
 
+    def sign_for_successor(self, tx: Transaction, coop_id: bytes) -> None:
+        """Sign the unchanged catalog again, for the successor co-op with the given ID."""
+        for head in self.get_own_heads(tx):
+            stream_state = tx.catalogs.get_or_create_stream(head.stream)
+            tx.catalogs.delete_deltas(stream_state)
+            self._sign_head(tx, _StreamDraft(stream_state), head, coop_id)
+
     def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
         """Record a catalog version outside the database, to detect a restore. Call before sending it to peers."""
         number = head.stream.number

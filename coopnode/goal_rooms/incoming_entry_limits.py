@@ -188,7 +188,7 @@ def _is_authentic(mailbox: MessageBox, decoded: DecodedRoomEntry) -> bool:
     try:
         if identity is None or decoded.payload is None:
             return False
-        entry.verify_entry(decoded.entry, membership.coop_id, identity)
+        entry.verify_entry(decoded.entry, membership.origin_id, identity)
         entry.decode_payload(decoded.entry, decoded.payload)
     except ProtocolError:
         return False

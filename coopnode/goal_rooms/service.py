@@ -290,7 +290,7 @@ def _write_entry(
             parents=[] if loaded is None else sorted(loaded.causal_order.tips)[:MAX_ENTRY_PARENTS],
             at_ms=context.env.now_ms(),
             is_chat=changes.is_chat_only(raw_changes),
-            coop_id=membership.coop_id,
+            coop_id=membership.origin_id,
             seed=context.keys.signing_seed,
         )
     except ProtocolError as error:
@@ -337,7 +337,7 @@ def ingest_entry(
     identity = mailbox.context.require_membership().get_identity(get_party_member_id(room_entry.author))
     if identity is None:
         return None  # It is requested again once another entry depends on it.
-    entry.verify_entry(room_entry, mailbox.context.require_membership().coop_id, identity)
+    entry.verify_entry(room_entry, mailbox.context.require_membership().origin_id, identity)
     entry.check_payload(
         room_entry, payload
     )  # The reducer validates the contents; others depend on the entry either way.

@@ -89,7 +89,7 @@ def write_testimonial(
     }
     try:
         signed = testimonial.sign_testimonial(
-            fields, coop_id=context.require_membership().coop_id, seed=context.keys.signing_seed
+            fields, coop_id=context.require_membership().origin_id, seed=context.keys.signing_seed
         )
     except ProtocolError as error:
         raise InvalidInputError(

@@ -37,7 +37,7 @@ def check_testimonial(context: NodeContext, signed_testimonial: SignedTestimonia
     identity = membership.get_identity(get_party_member_id(signed_testimonial.buyer))
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the buyer's signing key is unknown")
-    testimonial.verify_testimonial(signed_testimonial, membership.coop_id, identity)
+    testimonial.verify_testimonial(signed_testimonial, membership.origin_id, identity)
 
 
 def parse_testimonial_record(

@@ -25,6 +25,7 @@ from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import reimport_protection
 from coopnode.node import operations as node_operations
+from coopnode.node.succession import operations as succession_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
@@ -68,6 +69,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *inventory_operations.OPERATIONS,
         *reorder.OPERATIONS,
         *node_operations.OPERATIONS,
+        *succession_operations.OPERATIONS,
         *discount_operations.OPERATIONS,
         *group_buy_operations.OPERATIONS,
         *invoice_operations.OPERATIONS,

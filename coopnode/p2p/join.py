@@ -35,6 +35,7 @@ from coopnode.protocol.crypto.signing import COOP_ID_BYTES
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, invitation, statements
+from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
 from coopnode.protocol.p2p.items import ItemKind
@@ -121,6 +122,16 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
     return names
 
 
+async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
+    """Download and verify the genesis of the co-op in an invitation, without storing anything. Raises NodeError."""
+    parsed_invitation = _decode_invitation(text)
+
+    async def fetch(peer: _BootstrapPeer) -> CoopGenesis:
+        return blocks.verify_genesis(await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
+
+    return await _try_endpoints(context, parsed_invitation, fetch), parsed_invitation
+
+
 async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     """Download the co-op's governance blocks again from any of *urls* after data loss.
 
@@ -197,12 +208,15 @@ def _has_signed_for(tx: Transaction, context: NodeContext, coop_id: bytes) -> bo
     return False
 
 
-def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
+def _decode_invitation(text: str) -> InvitationCode:
     try:
-        parsed_invitation = invitation.parse_invitation(text)
+        return invitation.parse_invitation(text)
     except ProtocolError as rejection:
         raise NodeError("The invitation is invalid or incomplete: {detail}.", detail=rejection.detail) from rejection
-    membership = context.membership
+
+
+def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
+    parsed_invitation, membership = _decode_invitation(text), context.membership
     if membership is not None and (context.is_member or membership.coop_id != parsed_invitation.coop_id):
         raise NodeError("This node already belongs to the co-op '{name}'.", name=membership.roster.name)
     return parsed_invitation

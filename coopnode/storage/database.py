@@ -30,6 +30,7 @@ from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
 from coopnode.storage.tables.poll_archive import PollArchiveTable
+from coopnode.storage.tables.predecessors import PredecessorTable
 from coopnode.storage.tables.relay import RelayTable
 from coopnode.storage.tables.reorder_rules import ReorderRuleTable
 from coopnode.storage.tables.rfq_responses import RfqResponseTable
@@ -85,6 +86,7 @@ class Transaction:
     catalogs: CatalogTable
     blocks: BlockTable
     poll_archive: PollArchiveTable
+    predecessors: PredecessorTable
     peers: PeerTable
     pending_edits: PendingEditTable
     sessions: SessionTable
@@ -251,6 +253,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         CatalogTable(connection, chunk_cache),
         BlockTable(connection),
         PollArchiveTable(connection),
+        PredecessorTable(connection),
         PeerTable(connection),
         PendingEditTable(connection),
         SessionTable(connection),

@@ -178,6 +178,19 @@ CREATE TABLE state_snapshot (
     entries BLOB NOT NULL
 );
 
+-- The records of co-ops that this node has left for a successor.
+CREATE TABLE predecessor_files (
+    path TEXT PRIMARY KEY,
+    data BLOB NOT NULL
+) STRICT;
+
+-- The members of those co-ops. A trading partner has a state proof of both memberships, for order records.
+CREATE TABLE predecessor_members (
+    member_id BLOB PRIMARY KEY,
+    name TEXT NOT NULL,
+    state_proof BLOB
+) STRICT;
+
 -- Admin sessions.
 CREATE TABLE sessions (
     token_hash BLOB PRIMARY KEY,

@@ -23,6 +23,10 @@ class MetaTable:
         else:
             self._connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
 
+    def delete_by_prefix(self, prefix: str) -> None:
+        """Delete every key that starts with *prefix*."""
+        self._connection.execute("DELETE FROM meta WHERE substr(name, 1, ?) = ?", (len(prefix), prefix))
+
     def get_int(self, name: str) -> int:
         """Return an integer stored with `set_int`, or 0 if it is unset."""
         value = self.get(name)

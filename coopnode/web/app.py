@@ -61,7 +61,13 @@ from coopnode.web.services import image_proxy
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop import routes, sitemap
-from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController, close_if_shutting_down, drain_connections
+from coopnode.web.shutdown import (
+    SHUTDOWN_KEY,
+    SHUTDOWN_TIMEOUT_S,
+    ShutdownController,
+    close_if_shutting_down,
+    drain_connections,
+)
 from coopnode.web.workers.pool import WorkerPool
 
 SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
@@ -176,6 +182,7 @@ async def serve(
     node, shutdown = NodeRuntime(context), ShutdownController()
     worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
+    runner.app[SHUTDOWN_KEY] = shutdown
     await runner.setup()
     listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem

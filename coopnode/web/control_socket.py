@@ -62,6 +62,8 @@ from coopnode.node.rpc_schemas import (
     TenantInvitation,
 )
 from coopnode.node.runtime import NodeRuntime
+from coopnode.node.succession import operations as succession
+from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.p2p.sync.manual_sync import OnDemandSync
@@ -109,6 +111,7 @@ class ControlServer:
             PlanShoppingTrip: shopping_api.plan_for_member,
             # Governance
             JoinCoop: self._join_coop,
+            JoinSuccessor: self._join_successor,
             CreateInvitation: self._create_invitation,
             ConfirmBallot: self._confirm_ballot,
             VerifyMinutes: self._verify_minutes,
@@ -241,6 +244,10 @@ class ControlServer:
         result = await founding.join_coop(self._node.context, request)
         await self._node.start_coop_services()
         return result
+
+    async def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
+        fetched = await succession.fetch_successor(self._node.context, request)
+        return await self._node.write(succession.join_successor, self._node.context, *fetched)
 
     async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
         node = self._node

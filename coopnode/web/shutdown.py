@@ -67,6 +67,9 @@ class ShutdownController:
             )
 
 
+SHUTDOWN_KEY = web.AppKey("shutdown", ShutdownController)
+
+
 async def close_if_shutting_down(request: web.Request, response: web.StreamResponse) -> None:
     """Add `Connection: close` to responses once shutdown has begun."""
     if request.app[READINESS_KEY].is_shutting_down and response.status != HTTPStatus.SWITCHING_PROTOCOLS:

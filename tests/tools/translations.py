@@ -82,6 +82,7 @@ ERROR_SOURCES = (
     "coopnode/inventory",
     "coopnode/node/hosting/supervisor.py",
     "coopnode/node/https",
+    "coopnode/node/succession",
     "coopnode/sales",
     "coopnode/shopping",
     "coopnode/treasury",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import members
+from coopnode.cli.commands import members, successor
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, GetCoop, JoinCoop
 
@@ -130,5 +130,6 @@ for command in (
     members.leave_coop,
     members.reactivate_membership,
     members.reconvene,
+    successor.successor,
 ):
     coop.add_command(command)

@@ -69,9 +69,10 @@ def _is_signed_by_member(
     author: MemberIdentity | None = membership_state.get_identity(member_id)
     if author is None:
         return True
+    coop_id = membership_state.origin_id if kind == messages.MESSAGE_DOMAIN else membership_state.coop_id
     for key in {statement.key for statement in (*author.log, *author.branches)}:
         try:
-            signing.verify_object(signed, kind, membership_state.coop_id, key)
+            signing.verify_object(signed, kind, coop_id, key)
         except ProtocolError:
             continue
         return True

@@ -53,7 +53,8 @@ def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
         case "connect":
             return Message(
                 "No member is connected to this node, so check its connection first. If that works, ask the missing "
-                "members to start their nodes: reconvening takes {required} members, so you cannot continue alone.",
+                "members to start their nodes: reconvening takes {required} members, so you cannot continue alone. "
+                "If they are gone for good, continue as a successor co-op with `coopnode coop successor create`.",
                 required=reconvene.required_calls,
             )
         case "wait":
@@ -64,7 +65,7 @@ def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
             return Message(
                 "Too few members remain to continue without them: reconvening takes {required}, and at most "
                 "{remaining} are left. Ask the missing members to start their nodes, from a backup if necessary. "
-                "Unless enough of them return, this co-op cannot decide again, and you would have to create a new one.",
+                "If they are gone for good, continue as a successor co-op with `coopnode coop successor create`.",
                 required=reconvene.required_calls,
                 remaining=stall.remaining_members,
             )

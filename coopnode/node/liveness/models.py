@@ -83,3 +83,8 @@ class LivenessReport(Struct, frozen=True):
     tellers: TellerAvailability | None = None
     reconvene: ReconveneProgress | None = None
     stall: DecisionStall | None = None
+
+    @property
+    def offers_successor(self) -> bool:
+        """Whether too few members remain to reconvene, so that they can only continue as a successor co-op."""
+        return self.stall is not None and not self.stall.can_reconvene

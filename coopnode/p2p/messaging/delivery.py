@@ -345,7 +345,7 @@ def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, ack
         member_id=context.member_id,
         epoch=context.publisher.get_epoch(tx),
         recipient_id=relay,
-        coop_id=context.require_membership().coop_id,
+        coop_id=context.require_membership().origin_id,
         seed=context.keys.signing_seed,
         acknowledged=acknowledged_ids,
     ).to_bytes()

@@ -114,7 +114,7 @@ def _encrypt_message(
         recipient_id=entry.member_id,
         public_key=contact.fields["encryption_key"],
         epoch=context.publisher.get_epoch(tx),
-        coop_id=context.require_membership().coop_id,
+        coop_id=context.require_membership().origin_id,
         seed=context.keys.signing_seed,
         content_key=context.env.random_bytes(32),
         receipt=receipt,

@@ -17,7 +17,7 @@ def sign_receipt(tx: Transaction, context: NodeContext, message_id: bytes, to: b
         member_id=context.member_id,
         epoch=context.publisher.get_epoch(tx),
         recipient_id=to,
-        coop_id=context.require_membership().coop_id,
+        coop_id=context.require_membership().origin_id,
         seed=context.keys.signing_seed,
         message_id=message_id,
         at_ms=at_ms,
@@ -32,5 +32,5 @@ def verify_receipt(
     matches = (receipt.kind, receipt.member_id, receipt.recipient_id) == (RECEIPT, sender, to)
     if identity is None or not matches or receipt.fields["message_id"] != message_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the receipt does not match the message")
-    envelopes.verify_packet(receipt, membership.coop_id, identity)
+    envelopes.verify_packet(receipt, membership.origin_id, identity)
     return receipt

@@ -136,7 +136,7 @@ class MessageBox:
             read_counts={party: len(thread.by_author.get(party, ())) for party in to},
             sent_at_ms=context.env.now_ms(),
             salt=context.env.random_bytes(messages.SALT_BYTES),
-            coop_id=membership.coop_id,
+            coop_id=membership.origin_id,
             seed=context.keys.signing_seed,
             private=private_data,
         )
@@ -195,7 +195,7 @@ class MessageBox:
         identity = membership.get_identity(envelope.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the sender is unknown")
-        envelopes.verify_packet(envelope, membership.coop_id, identity)
+        envelopes.verify_packet(envelope, membership.origin_id, identity)
         if envelope.recipient_id != self.context.member_id:
             self._relay.store(envelope)
             return STORED, b""
@@ -219,7 +219,7 @@ class MessageBox:
         """Decrypt an incoming direct message and store it unless it is a duplicate. Raises ProtocolError."""
         context, tx = self.context, self.tx
         message, private = envelopes.decrypt_envelope(
-            envelope, membership.coop_id, keys.get_private_key(tx, context, envelope.fields["key"])
+            envelope, membership.origin_id, keys.get_private_key(tx, context, envelope.fields["key"])
         )
         is_own = message.member_id == context.member_id
         first_received_ms = self._get_first_received_ms(envelope, message, membership)
@@ -236,7 +236,7 @@ class MessageBox:
         identity = membership.get_identity(message.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is unknown")
-        messages.verify_direct_message(message, membership.coop_id, identity)
+        messages.verify_direct_message(message, membership.origin_id, identity)
         thread = self.load_thread(message.thread_id)
         first = thread.first_message
         if any(

@@ -142,5 +142,5 @@ def verify_testimonial_proof(data: bytes, coop_id: bytes | None) -> tuple[Signed
     identity = verified_state.get_identity(get_party_member_id(testimonial.buyer))
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the proof does not contain the buyer's signing key")
-    verify_testimonial(testimonial, verified_state.coop_id, identity)
+    verify_testimonial(testimonial, verified_state.origin_id, identity)
     return testimonial, verified_state

@@ -28,6 +28,7 @@ from coopnode.protocol.limits import (
     MAX_MESSAGE_BYTES,
     MAX_NAME_BYTES,
     MAX_POLICY_TEXT_BYTES,
+    MAX_PREDECESSORS,
     MAX_SIGNED_BYTES,
     MAX_STATEMENT_BYTES,
     MAX_TELLERS,
@@ -62,6 +63,7 @@ _GENESIS: dict[str, validation.FieldValidator] = {
     "charter": validate_charter,
     "policy": _validate_policy,
 }
+_GENESIS_OPTIONAL = {"predecessors": validation.array(validation.binary(32), 1, MAX_PREDECESSORS)}
 _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("body", validation.blob(1, MAX_STATEMENT_BYTES)),
     ("signatures", validation.array(validation.binary(64), 1, MAX_FOUNDERS)),
@@ -99,6 +101,16 @@ class CoopGenesis:
     """Voting rules that differ from the defaults, by class of decision."""
     policy: Mapping[str, int | str]
     bundle: bytes
+    predecessors: tuple[bytes, ...] = ()
+    """IDs of the co-ops that this one claims to continue, oldest first."""
+
+    @property
+    def origin_id(self) -> bytes:
+        """The ID of the oldest predecessor, or else the co-op ID.
+
+        Direct messages, goal room entries and testimonials are signed with it, so they remain valid in a successor.
+        """
+        return self.predecessors[0] if self.predecessors else self.coop_id
 
 
 def encode_genesis_body(
@@ -109,6 +121,7 @@ def encode_genesis_body(
     nonce: bytes,
     policy: Mapping[str, int | str],
     charter: Mapping[str, RuleRow] | None = None,
+    predecessors: Sequence[bytes] = (),
 ) -> bytes:
     """Encode the co-op's founding document (genesis), whose SHA-256 is the co-op ID."""
     return encode(
@@ -121,6 +134,7 @@ def encode_genesis_body(
             "nonce": nonce,
             "charter": {decision: list(rule) for decision, rule in (charter or {}).items()},
             "policy": dict(policy),
+            **({"predecessors": list(predecessors)} if predecessors else {}),
         }
     )
 
@@ -152,7 +166,7 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
         raise ProtocolError(RejectionReason.WRONG_COOP, "the genesis does not match the co-op ID")
     value = decode(body, MAX_STATEMENT_BYTES)
     validation.check_version(value, "a charter")
-    validation.check_fields(value, _GENESIS)
+    validation.check_fields(value, _GENESIS, _GENESIS_OPTIONAL)
     if value["founders"] != sorted(set(value["founders"])):
         raise ProtocolError(RejectionReason.NOT_CANONICAL, "the founders must be sorted and unique")
     identity_by_id = resolve_identities(log)
@@ -163,12 +177,27 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
         identity = identity_by_id.get(member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity of a founder is missing")
-        signed = SignedObject(signature, body)
-        signing.verify_object(signed, GENESIS_DOMAIN, coop_id, identity.get_key_for_epoch(identity.log[0].epoch))
+        _verify_founder_signature(SignedObject(signature, body), coop_id, identity)
         founders.append(identity)
+    predecessors = tuple(value.get("predecessors", ()))
     return CoopGenesis(
-        coop_id, value["name"], tuple(founders), value["time_ms"], value["charter"], value["policy"], bundle
+        coop_id,
+        value["name"],
+        tuple(founders),
+        value["time_ms"],
+        value["charter"],
+        value["policy"],
+        bundle,
+        predecessors,
     )
+
+
+def _verify_founder_signature(signed: SignedObject, coop_id: bytes, founder: MemberIdentity) -> None:
+    """Accept the founder's first or latest key. Someone who rotated keys before founding no longer has the first."""
+    try:
+        signing.verify_object(signed, GENESIS_DOMAIN, coop_id, founder.log[0].key)
+    except ProtocolError:
+        signing.verify_object(signed, GENESIS_DOMAIN, coop_id, founder.current.key)
 
 
 def resolve_identities(log: Iterable[bytes]) -> dict[bytes, MemberIdentity]:

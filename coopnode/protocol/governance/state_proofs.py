@@ -105,6 +105,8 @@ class VerifiedState:
     """Whether `entries` is the entire state."""
     identity_logs: Mapping[bytes, Sequence[IdentityStatement]]
     """Signed key changes of the signing tellers and of the proved members, by member ID."""
+    origin_id: bytes
+    """The ID with which direct messages and testimonials are signed; see `CoopGenesis.origin_id`."""
 
     def get_entry(self, key: bytes) -> Any:
         """Return the decoded value under a key of the co-op state, or None if the key is proved absent.
@@ -200,7 +202,14 @@ def verify_state_proof(data: bytes, coop_id: bytes | None) -> VerifiedState:
     genesis, block = verifier.genesis, verifier.block
     slot, time_ms = (0, genesis.time_ms) if block is None else (block.slot, block.time_ms)
     return VerifiedState(
-        genesis.coop_id, genesis.name, slot, time_ms, verifier.entries, block is None, verifier.identity_logs
+        genesis.coop_id,
+        genesis.name,
+        slot,
+        time_ms,
+        verifier.entries,
+        block is None,
+        verifier.identity_logs,
+        genesis.origin_id,
     )
 
 

@@ -92,7 +92,7 @@ def _verify_message(message: DirectMessage, state_proof: VerifiedState) -> None:
     identity = state_proof.get_identity(message.member_id)
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the state proof lacks the identity of one party")
-    messages_module.verify_direct_message(message, state_proof.coop_id, identity)
+    messages_module.verify_direct_message(message, state_proof.origin_id, identity)
 
 
 def _verify_receipts(
@@ -112,6 +112,6 @@ def _verify_receipts(
             or identity is None
         ):
             raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a receipt does not match any message")
-        envelopes.verify_packet(receipt, state_proof.coop_id, identity)
+        envelopes.verify_packet(receipt, state_proof.origin_id, identity)
         received_ms[receipt.fields["message_id"]] = receipt.fields["at_ms"]
     return received_ms

@@ -12,7 +12,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.consensus import state_proofs
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -33,14 +33,20 @@ def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: 
         for member_id in members
         if member_id != sent.member_id and (receipt := tx.messages.get_receipt(sent.message_id, member_id)) is not None
     ]
-    state_proof = state_proofs.build_state_proof(tx, membership, [MEMBER_PREFIX + party_id for party_id in members])
+    # The other party may not have followed this member into a successor co-op.
+    left_behind = [member_id for member_id in members if member_id not in membership.roster.members]
+    state_proof = next(
+        filter(None, map(tx.predecessors.get_state_proof, left_behind)), None
+    ) or state_proofs.build_state_proof(tx, membership, [MEMBER_PREFIX + party_id for party_id in members])
     return order_proof.encode_order_proof([sent.signed.to_bytes() for sent in messages], receipts, state_proof)
 
 
 def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data: bytes) -> Json:
     """Verify an exported order file and return its contents for display. Raises InvalidInputError."""
     try:
-        proof = order_proof.verify_order_proof(data, membership.coop_id)
+        proof = order_proof.verify_order_proof(data, None)
+        if proof.state_proof.coop_id not in (membership.coop_id, *membership.genesis.predecessors):
+            raise ProtocolError(RejectionReason.WRONG_COOP, "the genesis does not match the co-op ID")
     except ProtocolError as error:
         raise InvalidInputError(
             "This file is not a valid order record from this co-op: {detail}.", detail=error.detail

@@ -43,8 +43,11 @@ def record_order_sales(mailbox: MessageBox, thread_id: bytes, order: OrderState,
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
     """Store the sales derived from one order's or commission's messages, from this member's point of view."""
+    genesis = mailbox.context.require_membership().genesis
+    since_ms = genesis.time_ms if genesis.predecessors else 0  # earlier sales belong to the predecessor's treasury
     mailbox.tx.treasury_sales.set_order_sales(
-        thread_id, [_to_sale_row(sale, thread_id, mailbox.context.member_id) for sale in thread_sales]
+        thread_id,
+        [_to_sale_row(sale, thread_id, mailbox.context.member_id) for sale in thread_sales if sale.at_ms >= since_ms],
     )
 
 

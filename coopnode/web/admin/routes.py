@@ -31,6 +31,7 @@ from coopnode.web.admin import (
     rfqs,
     shipping,
     storefronts,
+    succession,
     tenant_export,
     treasury,
     treasury_statements,
@@ -65,6 +66,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         goal_rooms,
         rfqs,
         governance,
+        succession,
         tenant_export,
     ):
         yield from module.create_routes(admin)

@@ -661,5 +661,7 @@ def op_testimonial(inputs: VectorInput) -> VectorOutput:
     recorded, identity_log = decode_canonical(bytes.fromhex(proved_rows[row_key]), 2**21)[3], state.logs.get(member, {})
     require(recorded in identity_log, "unknown_author")
     identity = ResolvedIdentity(list(identity_log.values()), member, recorded)
-    identity.verify("testimonial", unhex(inputs["coop"]), testimonial["epoch"], data)
+    genesis = decode_canonical(decode_canonical(bundle, 2**21)[0], 16384)
+    origin = genesis.get("predecessors", [unhex(inputs["coop"])])[0]
+    identity.verify("testimonial", origin, testimonial["epoch"], data)
     return {"id": sha256(body).hex(), "result": testimonial["result"]}

@@ -394,7 +394,7 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
     require(sha256(body) == coop, "wrong_coop")
     charter = decode_canonical(body, 16384)
     check_version(charter)
-    check_fields(charter, GENESIS)
+    check_fields(charter, GENESIS, {"predecessors": array_of(1, 64, binary(32))})
     founders, time_ms = charter["founders"], charter["time_ms"]
     require(founders == sorted(set(founders)), "not_canonical")
     state = ReferenceState(coop, time_ms)
@@ -403,8 +403,11 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
         state.identity(member)
     require(len(signatures) == len(founders), "bad_signature")
     for member, signature in zip(founders, signatures, strict=True):
-        first = state.identity(member).log[0]
-        check_signature(first["key"], signature, signing_input("genesis", coop, body))
+        first, latest = state.identity(member).log[0], state.identity(member).log[-1]
+        try:
+            check_signature(first["key"], signature, signing_input("genesis", coop, body))
+        except RejectionError:
+            check_signature(latest["key"], signature, signing_input("genesis", coop, body))
         member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0, time_ms]
         state.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
     state.policy = {name: [value, 0, time_ms] for name, value in charter["policy"].items()}

@@ -131,6 +131,11 @@ def build_genesis_vectors() -> list[Vector]:
     add_genesis("charter", "three founders")
     after = make_key_change(names[0], log[0], f"{names[0]} rotation 1")
     add_genesis("genesis after a key change", "the first key signed", bundle=[body, signatures, [*log, after]])
+    by_new_key = [blocks.sign_genesis(body, make_seed(f"{names[0]} key 1")), *signatures[1:]]
+    add_genesis("genesis signed with a later key", "the latest key signed", bundle=[body, by_new_key, [*log, after]])
+    add_genesis("later key unknown", "its statement is missing", "bad_signature", bundle=[body, by_new_key, log])
+    add_charter("successor", "continues another co-op", predecessors=[make_bytes("predecessor", 32)])
+    add_charter("no predecessors", "omitted if empty", "out_of_range", predecessors=[])
     add_genesis("another co-op", "the ID comes from elsewhere", "wrong_coop", coop_id=make_bytes("other", 32))
     swapped = [signatures[1], signatures[0], signatures[2]]
     forged = [flip_bit(signatures[0], 0), *signatures[1:]]

@@ -65,16 +65,19 @@ function validatePolicy(value) {
   return new Map(Array.from(value, ([name, parameter]) => [text(1, 64)(name), validateParameter(parameter)]));
 }
 
-const GENESIS_FIELDS = mapOf({
-  v: integer(1, 1),
-  kind: oneOf("genesis"),
-  name: text(1, 120),
-  founders: array(1, 100, binary(MEMBER_ID_BYTES)),
-  time_ms: integer(0, MAX_MS),
-  nonce: binary(16),
-  charter: validatePollRules,
-  policy: validatePolicy,
-});
+const GENESIS_FIELDS = mapOf(
+  {
+    v: integer(1, 1),
+    kind: oneOf("genesis"),
+    name: text(1, 120),
+    founders: array(1, 100, binary(MEMBER_ID_BYTES)),
+    time_ms: integer(0, MAX_MS),
+    nonce: binary(16),
+    charter: validatePollRules,
+    policy: validatePolicy,
+  },
+  { predecessors: array(1, 64, binary(32)) },
+);
 const GENESIS_BUNDLE_ROW = tupleOf(
   binary(1, MAX_STATEMENT_BYTES),
   array(1, 100, binary(64)),
@@ -110,17 +113,22 @@ export async function verifyGenesis(data, coopId) {
   );
 
   ensure(signatures.length === genesis.founders.length, "bad_signature", "expected one signature per founder");
+  const latestKeys = [];
   const founderStatements = genesis.founders.map((founder) => {
     const first = identities.find(
       (item) => item.seq === 0 && bytesEqual(item.id.subarray(0, MEMBER_ID_BYTES), founder),
     );
     ensure(first !== undefined, "unknown_author", "a founder without an identity");
-    resolveIdentity(identities, founder);
+    latestKeys.push(resolveIdentity(identities, founder).log.at(-1).key);
     return first;
   });
   const signingInput = buildSigningInput("genesis", coopId, body);
   await Promise.all(
-    founderStatements.map((first, index) => verifySignature(first.key, signatures[index], signingInput)),
+    founderStatements.map((first, index) =>
+      verifySignature(first.key, signatures[index], signingInput).catch(() =>
+        verifySignature(latestKeys[index], signatures[index], signingInput),
+      ),
+    ),
   );
   return { ...genesis, founderStatements, identities };
 }

@@ -69,6 +69,7 @@ export class StateProofVerifier {
   constructor(genesis, coopId, identities) {
     this.coopId = coopId;
     this.name = genesis.name;
+    this.originId = genesis.predecessors?.[0] ?? coopId;
     this.identities = identities;
     this.recordedIdentityIds = new Map();
     this.blockId = coopId;

@@ -95,7 +95,7 @@ export async function verifyTestimonialProof(data, { coopId = null, expected = n
         details.state.getIdentity(testimonial.buyerId),
       ];
       ensure(member !== null && identity !== null, "unknown_author");
-      const signingInput = buildSigningInput("testimonial", details.coopId, testimonial.body);
+      const signingInput = buildSigningInput("testimonial", details.state.originId, testimonial.body);
       await verifySignature(getKeyForEpoch(identity, testimonial.epoch), testimonial.signature, signingInput);
       return { member };
     });

@@ -1,0 +1,126 @@
+"""Operations to found or join a successor co-op, and to read the predecessor's records."""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.core.context import NodeContext
+from coopnode.core.genesis import sign_sole_genesis
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import PublisherPhase
+from coopnode.core.rpc import mutation, query
+from coopnode.node.succession import handover
+from coopnode.node.succession.rpc_schemas import (
+    CreateSuccessor,
+    GetPredecessorFile,
+    JoinSuccessor,
+    ListPredecessorFiles,
+    PlannedSuccession,
+    PredecessorFile,
+    PredecessorFileList,
+)
+from coopnode.p2p import join
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import blocks, parameters
+from coopnode.protocol.governance.blocks import CoopGenesis
+from coopnode.protocol.governance.invitation import InvitationCode
+from coopnode.storage import Transaction
+
+ADMISSION_PARAMETERS = ("admission", "attesters")
+"""Reset to their defaults: a successor starts with one member, who can neither hold a vote nor find attesters."""
+
+
+def create_successor(
+    tx: Transaction, context: NodeContext, request: CreateSuccessor
+) -> tuple[PlannedSuccession, PostCommit]:
+    """Sign the genesis of a successor and schedule the move to it."""
+    _check_can_move(context)
+    membership = context.require_membership()
+    state = membership.roster
+    try:
+        genesis = sign_sole_genesis(
+            context.keys,
+            context.env,
+            request.name.strip() or state.name,
+            policy={name: value for name, value in state.policy.items() if name not in ADMISSION_PARAMETERS},
+            rules=state.charter,
+            predecessors=(*membership.genesis.predecessors, membership.coop_id),
+        )
+    except ProtocolError as error:
+        raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
+    return _schedule(tx, context, genesis, None), PostCommit()
+
+
+async def fetch_successor(context: NodeContext, request: JoinSuccessor) -> tuple[CoopGenesis, InvitationCode]:
+    """Download and verify the genesis that an invitation names. Pass the result to `join_successor`."""
+    _check_can_move(context)
+    return await join.fetch_genesis(context, request.invitation)
+
+
+def join_successor(
+    tx: Transaction, context: NodeContext, genesis: CoopGenesis, invitation: InvitationCode
+) -> PlannedSuccession:
+    """Schedule the move to a successor. Raises InvalidInputError unless members of this co-op founded it as such."""
+    membership = context.require_membership()
+    if genesis.coop_id == membership.coop_id:
+        raise InvalidInputError("This invitation is for the co-op that you already belong to.")
+    if membership.coop_id not in genesis.predecessors or genesis.origin_id != membership.origin_id:
+        raise InvalidInputError("'{name}' is not a successor of your co-op. Nothing has changed.", name=genesis.name)
+    # An indirect successor can have been founded by someone who joined after this node was left behind.
+    if genesis.predecessors[-1] == membership.coop_id and not all(
+        membership.roster.is_member(founder.member_id) for founder in genesis.founders
+    ):
+        raise InvalidInputError("'{name}' was not founded by a member of your co-op.", name=genesis.name)
+    if invitation.statement.fields["until_ms"] < context.env.now_ms():
+        raise InvalidInputError("The invitation has expired. Ask for a new one.")
+    return _schedule(tx, context, genesis, invitation)
+
+
+def _check_can_move(context: NodeContext) -> None:
+    """Raise NodeError if the member's catalog or identity cannot be carried over."""
+    context.require_member()
+    if context.publisher.phase is PublisherPhase.BEHIND:
+        raise NodeError("This node is still recovering its catalog from other members. Try again when it has finished.")
+    try:
+        identity = blocks.resolve_identities(context.keys.identity_log)[context.member_id]
+    except ProtocolError:
+        identity = None
+    if identity is None or identity.current.key != context.keys.identity.current.key:
+        raise NodeError(
+            "Your key was replaced by a vote of this co-op, which a successor cannot verify. Export your products, "
+            "set up a new node and join the successor with it."
+        )
+
+
+def _schedule(
+    tx: Transaction, context: NodeContext, genesis: CoopGenesis, invitation: InvitationCode | None
+) -> PlannedSuccession:
+    handover.schedule_handover(tx, genesis, invitation)
+    policy = context.require_membership().roster.policy
+    return PlannedSuccession(
+        coop=genesis.name,
+        coop_id=genesis.coop_id.hex(),
+        founder_name=CatalogReader(tx, context).get_member_name(genesis.founders[0].member_id),
+        relaxes_admission=parameters.get_choice_parameter(policy, "admission") == "vote"
+        or parameters.get_int_parameter(policy, "attesters") > 0,
+    )
+
+
+def list_predecessor_files(tx: Transaction, context: NodeContext, request: ListPredecessorFiles) -> PredecessorFileList:
+    """List the archived records."""
+    return PredecessorFileList(tx.predecessors.list_paths())
+
+
+def get_predecessor_file(tx: Transaction, context: NodeContext, request: GetPredecessorFile) -> PredecessorFile:
+    """Return an archived file. Raises NotFoundError."""
+    data = tx.predecessors.get_file(request.path)
+    if data is None:
+        raise NotFoundError("The archive has no file named '{path}'.", path=truncate_input(request.path))
+    return PredecessorFile(data)
+
+
+OPERATIONS = (
+    mutation(CreateSuccessor, create_successor),
+    query(ListPredecessorFiles, list_predecessor_files),
+    query(GetPredecessorFile, get_predecessor_file),
+)

@@ -1,0 +1,83 @@
+"""The admin page for founding or joining a successor co-op, and for downloading the predecessor's records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
+from coopnode.common.schemas import Json
+from coopnode.governance.members.rpc_schemas import CreateInvitation
+from coopnode.node.liveness import report as liveness
+from coopnode.node.succession import handover, operations
+from coopnode.node.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.shutdown import SHUTDOWN_KEY
+
+PATH = "/admin/successor"
+INVITATION_USES, INVITATION_DAYS = 100, 30
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the successor page."""
+    node = admin.node
+
+    async def render(request: web.Request, *, error: str = "", entered: str = "", invitation: str = "") -> web.Response:
+        can_create = (await liveness.get_report(node)).offers_successor
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {
+                "can_create": can_create,
+                "is_moving": handover.is_handover_scheduled(tx),
+                "is_admitted": node.context.is_member,
+                "records": [path for path in tx.predecessors.list_paths() if path.endswith((".html", ".csv"))],
+                "error": error,
+                "entered": entered,
+                "invitation": invitation,
+            }
+
+        return await admin.render_page(request, "admin/successor.html", build, status=400 if error else 200)
+
+    async def show_page(request: web.Request) -> web.StreamResponse:
+        """Show how to continue as a successor co-op, and the records of any predecessor."""
+        return await render(request)
+
+    async def move(request: web.Request, form: Form) -> web.StreamResponse:
+        """Found a successor, or join the one in `invitation`, and restart the node."""
+        try:
+            if form.get("confirm") != "1":
+                raise InvalidInputError("Confirm that you want to leave this co-op.")
+            if "invitation" in form:
+                fetched = await operations.fetch_successor(node.context, JoinSuccessor(form["invitation"].strip()))
+                await node.write(operations.join_successor, node.context, *fetched)
+            elif (await liveness.get_report(node)).offers_successor:
+                await node.execute(CreateSuccessor(form.get("name", "")))
+            else:
+                raise NodeError("The co-op can still decide or reconvene, so it needs no successor.")
+        except NodeError as error:
+            return await render(request, error=translate_message(error), entered=form.get("invitation", ""))
+        if shutdown := request.config_dict.get(SHUTDOWN_KEY):
+            shutdown.restart()
+        return see_other(PATH)
+
+    async def invite(request: web.Request, _form: Form) -> web.StreamResponse:
+        """Show a new invitation for the other members of the predecessor."""
+        urls = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
+        created = await node.execute(CreateInvitation(uses=INVITATION_USES, days=INVITATION_DAYS, endpoints=urls))
+        return await render(request, invitation=created.invitation)
+
+    async def download_record(request: web.Request) -> web.StreamResponse:
+        """Download one of the predecessor's records."""
+        path = request.query.get("path", "")
+        record = await node.execute(GetPredecessorFile(path))
+        disposition = f'attachment; filename="{path.replace("/", "-")}"'
+        return web.Response(body=record.data, headers={"Content-Disposition": disposition})
+
+    yield admin.page_route(PATH, show_page)
+    yield admin.form_route(PATH, move)
+    yield admin.form_route(f"{PATH}/invite", invite)
+    yield admin.page_route(f"{PATH}/record", download_record)
