@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
-from tests.support.members import FakeClock, InMemoryCoop
+from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import assert_chain_consistent, cast_ballots, get_coop_state, get_member_name
 from tests.unit.core.consensus.test_recovery import NAMES
@@ -18,6 +18,13 @@ from tests.unit.node.test_liveness import create_coop, get_report
 
 STEP_MINUTES = 1 / 6
 MAX_STEPS = 30
+
+
+def open_network(path: Path, now_us: int = BEGIN_US) -> closing[InMemoryCoop]:
+    """Return a full mesh in which nodes relay nothing, which saves most of the time that ten nodes would take."""
+    net = InMemoryCoop(path, FakeClock(now_us))
+    net.is_lost = lambda source, target, item: item.author != net[source].member_id
+    return closing(net)
 
 
 def wait_for(net: InMemoryCoop, name: str, table: str) -> None:
@@ -58,7 +65,7 @@ def continue_with(net: InMemoryCoop, survivors: list[str]) -> bool:
 
 @pytest.mark.parametrize("size", [2, 3, 4, *(pytest.param(size, marks=pytest.mark.long) for size in range(5, 11))])
 def test_every_loss_ends_in_a_decision_or_a_clear_report(tmp_path: Path, size: int) -> None:
-    with closing(InMemoryCoop(tmp_path / "before")) as net:
+    with open_network(tmp_path / "before") as net:
         create_coop(net, *NAMES[:size])
         by_seniority = [get_member_name(net, member_id) for member_id in get_coop_state(net).members.seniors]
 
@@ -66,7 +73,7 @@ def test_every_loss_ends_in_a_decision_or_a_clear_report(tmp_path: Path, size: i
         path = tmp_path / "-".join(survivors)
         for name in survivors:
             shutil.copytree(net.path / name, path / name)
-        with closing(InMemoryCoop(path, FakeClock(net.clock.now_us + 1_000_000))) as rest:
+        with open_network(path, net.clock.now_us + 1_000_000) as rest:
             return continue_with(rest, survivors)
 
     # Losing the seniors first is the worst case: they are the tellers, and the first of them breaks a tie.
