@@ -264,7 +264,7 @@ class ConsensusEngine:
         self, ctx: ValidationContext, rounds: ConsensusRounds, proof: tuple[SignedStatement, ...]
     ) -> ConsensusRounds | None:
         """Return the consensus state of the tellers who replace unresponsive ones, or None if they cannot start yet."""
-        current, callers = self._recovery_rounds, {call.member_id for call in proof}
+        current, callers = self._recovery_rounds, frozenset(call.member_id for call in proof)
         if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
                 base_state = reconvene.apply_calls(rounds.parent, proof, ctx.now_ms, ctx.membership.get_identity)
