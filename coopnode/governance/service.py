@@ -121,6 +121,8 @@ def cast_ballot(
     earlier = ballot_timeliness.build_earlier_field(None if current is None else current.statement)
     if earlier:
         fields["earlier"] = earlier
+    if poll.revisions.version:
+        fields["version"] = poll.revisions.version
     if reason:
         fields["reason"] = reason
     item = context.sign_statement(tx, statements.BALLOT, fields)

@@ -134,6 +134,7 @@ MAX_COMMENTS = 64  # Per member and proposal.
 COMMENT_WINDOW_MS = 7 * 24 * 3600 * 1000  # Comments are gossiped for this long after a poll ends.
 MAX_OPEN_POLLS = 256
 MAX_POLLS_PER_MEMBER = 16  # Prevents one member from using up all open polls.
+MAX_AMENDMENTS = 16  # Per poll: adopted by the proposer, or endorsed by one member.
 MAX_PROPOSAL_BYTES = 12 * KIB  # The proposal must fit in one block together with the block's other fields.
 MAX_EARLIER_BALLOTS = 8  # Earlier ballots of the same voter that a ballot can reference.
 MAX_COUNT_INDEX = 15

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.ingest.statement_rules import ValidationContext, list_withdrawals
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import actions, statements
-from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.actions import Action, procedure
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -59,8 +59,13 @@ def iter_candidate_actions(
     for first, second in evidence:
         yield {"kind": "evidence", "first": first.signed.to_bytes(), "second": second.signed.to_bytes()}
     yield from get_count_actions()
+    for kind in procedure.STATEMENT_HANDLERS:
+        for statement in ctx.iter_statements(kind.encode(), kind):
+            yield {"kind": kind, "statement": statement.signed.to_bytes()}
+    withdrawn = list_withdrawals(ctx.tx)
     for proposal in ctx.iter_statements(statements.PROPOSAL.encode(), statements.PROPOSAL):
-        yield {"kind": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
+        if (proposal.statement_id, proposal.member_id) not in withdrawn:
+            yield {"kind": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
     for application in ctx.iter_statements(statements.APPLICATION.encode(), statements.APPLICATION):
         invitation = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
         if invitation is not None:

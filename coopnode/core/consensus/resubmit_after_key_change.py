@@ -12,11 +12,12 @@ from typing import Any
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.actions import procedure
 from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND, SignedStatement
 from coopnode.protocol.p2p.items import GossipItem
 from coopnode.storage import Transaction
 
-RESUBMITTED_KINDS = (PROPOSAL, INVITATION, SECOND, ATTESTATION, BALLOT)
+RESUBMITTED_KINDS = (PROPOSAL, INVITATION, SECOND, ATTESTATION, BALLOT, *procedure.STATEMENT_HANDLERS)
 OWN_PENDING_KEY = "own_pending_statements"
 """Key in `meta`: concatenated IDs of this node's pending statements."""
 RESUBMIT_QUEUE_KEY = "resubmit_queue"
@@ -27,7 +28,8 @@ ID_BYTES = 32
 def track_statement(tx: Transaction, statement: SignedStatement) -> None:
     """Record that this node signed a statement, so that it can be signed again after a key change."""
     if statement.kind in RESUBMITTED_KINDS:
-        pending_ids = [pending.statement_id for pending in _load_own_statements(tx)]
+        withdrawn_id = statement.fields["proposal"] if statement.kind == statements.WITHDRAWAL else None
+        pending_ids = [own.statement_id for own in _load_own_statements(tx) if own.statement_id != withdrawn_id]
         tx.meta.set(OWN_PENDING_KEY, b"".join([*pending_ids, statement.statement_id]))
 
 

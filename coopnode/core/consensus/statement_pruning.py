@@ -14,6 +14,7 @@ from coopnode.core.ingest.statement_rules import ValidationContext, check_author
 from coopnode.protocol.catalog import head
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.actions import procedure
 from coopnode.protocol.governance.actions.validation_inputs import BallotLookup
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
@@ -25,6 +26,7 @@ from coopnode.storage.tables.gossip_items import StoredItem
 PENDING_KINDS = (
     statements.APPLICATION,
     statements.PROPOSAL,
+    *procedure.STATEMENT_HANDLERS,  # After the proposals that they depend on.
     statements.ATTESTATION,
     statements.LEAVE,
     statements.REACTIVATE,
@@ -36,7 +38,7 @@ PENDING_KINDS = (
 """Kinds of signed statement that wait for inclusion in a block. They are stored under the kind's name."""
 ARCHIVED_KINDS = (statements.COMMENT, statements.OUTCOME)
 """Kinds of signed statement that are archived permanently."""
-PROPOSAL_DEPENDENT_KINDS = (statements.SECOND, *ARCHIVED_KINDS)
+PROPOSAL_DEPENDENT_KINDS = (statements.SECOND, *ARCHIVED_KINDS, *procedure.STATEMENT_HANDLERS)
 """Kinds of signed statement that refer to a proposal. They become permanently invalid once it is pruned."""
 TRANSIENT_REASONS = frozenset(
     {RejectionReason.UNKNOWN_PROPOSAL, RejectionReason.UNKNOWN_AUTHOR, RejectionReason.COUNT_IN_PROGRESS}
@@ -44,7 +46,7 @@ TRANSIENT_REASONS = frozenset(
 
 
 def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_ballots: BallotLookup) -> None:
-    """Archive the proposals opened by newly finalized blocks, and the ballots of their final counts.
+    """Archive the proposals that newly finalized blocks opened or revised, and the ballots of their final counts.
 
     `ctx` holds the co-op state after the blocks in `certificate`.
     """
@@ -53,6 +55,9 @@ def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_
             if action["kind"] == "open":
                 proposal = statements.decode_statement(action["proposal"])
                 ctx.tx.poll_archive.add_statements(proposal.statement_id, [proposal])
+            elif action["kind"] in (statements.AMENDMENT, statements.NOMINATION):
+                revision = statements.decode_statement(action["statement"])
+                ctx.tx.poll_archive.add_statements(revision.fields["proposal"], [revision])
             elif action["kind"] == "count":
                 poll = ctx.roster.polls.get(action["poll"])
                 if poll is None or poll.due_ms is None:
@@ -78,6 +83,8 @@ def prune_statements(
                 topics.append(get_object_id(action["proposal"]))
             elif action["kind"] == "count":
                 topics.append(action["poll"])
+            elif action["kind"] in (statements.AMENDMENT, statements.NOMINATION, statements.WITHDRAWAL):
+                topics.append(statements.decode_statement(action["statement"]).fields["proposal"])  # Early ballots.
     for topic in topics:
         _prune_invalid(items.list_by_topic(topic), ctx)
     for entry in after.members.values() if after.members is not before.members else ():

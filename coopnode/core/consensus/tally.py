@@ -41,6 +41,8 @@ class BallotBox:
     seq: int = 0
     members: object = None
     """Roster that the ballots were validated against. A key change voids ballots cast with the old key."""
+    poll: PollState | None = None
+    """The poll that the cached counts belong to. Proxies and candidates' answers can change it between counts."""
     timely_ids: set[bytes] = field(default_factory=set)
     """IDs of the ballots received before this node published its list of on-time ballots."""
     ballots: dict[bytes, SignedStatement] = field(default_factory=dict)
@@ -177,8 +179,8 @@ class BallotCounter:
         """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
-        if ballot_box.members is not ctx.roster.members:
-            ballot_box.members = ctx.roster.members
+        if ballot_box.members is not ctx.roster.members or ballot_box.poll is not poll:
+            ballot_box.members, ballot_box.poll = ctx.roster.members, poll
             ballot_box.count_actions.clear()
             for ballot in ballot_box.ballots.values():
                 self._add_ballot(ctx, poll, ballot_box, ballot)

@@ -8,13 +8,13 @@ never include is rejected, since it would otherwise be relayed forever.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
-from coopnode.protocol.governance.actions import poll_lifecycle
+from coopnode.protocol.governance.actions import poll_lifecycle, procedure
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -139,6 +139,30 @@ def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the proposal is not known yet")
 
 
+def _validate_procedure(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Validate a statement such as an amendment or a proxy by trying it on the next block's state."""
+    state, proposal_id = validation.roster, statement.fields.get("proposal")
+    if proposal_id is not None and proposal_id not in state.polls and proposal_id not in state.outcomes:
+        _require_proposal(proposal_id, validation)  # It waits for the poll to open.
+    elif statement.kind == statements.AMENDMENT:
+        procedure.check_amendment(statement, replace(state, slot=state.slot + 1))  # It waits for endorsements.
+    else:
+        # The latest block can be months old, and a proxy's end is relative to the block that will record it.
+        time_ms = max(state.time_ms, validation.now_ms) if statement.kind == statements.PROXY else state.time_ms
+        procedure.STATEMENT_HANDLERS[statement.kind](statement, replace(state, slot=state.slot + 1, time_ms=time_ms))
+    return statement.kind.encode()
+
+
+def list_withdrawals(tx: Transaction) -> set[tuple[bytes, bytes]]:
+    """Return (proposal ID, author ID) for each withdrawal that no block records.
+
+    A proposal that is withdrawn before its poll opens never enters the chain.
+    """
+    items = tx.gossip_items.list_by_topic(statements.WITHDRAWAL.encode())
+    withdrawals = (statements.decode_statement(item.data) for item in items)
+    return {(withdrawal.fields["proposal"], withdrawal.member_id) for withdrawal in withdrawals}
+
+
 def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> bytes:
     poll = validation.roster.require_open_poll(ballot.fields["proposal"])
     polls.check_ballot(ballot, poll)
@@ -261,4 +285,5 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.READY: _validate_ready,
     statements.RETURN: _validate_status_change,
     statements.ATTESTATION: _validate_attestation,
+    **dict.fromkeys(procedure.STATEMENT_HANDLERS, _validate_procedure),
 }

@@ -41,6 +41,7 @@ class EffectDefinition:
     """Validates the effect against the state, both before the poll opens and before it is enacted."""
     methods: tuple[str, ...] = (MOTION,)
     """Allowed voting methods; empty allows any."""
+    optional_fields: dict[str, validation.FieldValidator] | None = None
 
 
 def get_effect_definition(proposal: SignedStatement) -> EffectDefinition:
@@ -49,7 +50,9 @@ def get_effect_definition(proposal: SignedStatement) -> EffectDefinition:
     definition = EFFECTS.get(fields["kind"])
     if definition is None:
         raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"unknown effect {fields['kind']!a}")
-    validation.check_fields(fields, {"kind": validation.text(1, 32), **definition.fields})
+    validation.check_fields(
+        fields, {"kind": validation.text(1, 32), **definition.fields}, definition.optional_fields or {}
+    )
     return definition
 
 
@@ -150,17 +153,28 @@ def _enact_elect(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
 
 
 def _check_recall(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    office, member_id = effect["office"], effect["member"]
-    if member_id not in (state.elected if office == TELLERS_OFFICE else dict(state.offices.get(office, ()))):
+    if effect["member"] not in get_office_holders(state, effect["office"]):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not hold this office")
 
 
 def _enact_recall(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    if effect["office"] == TELLERS_OFFICE:
-        return state.without_elected(effect["member"])
-    holders = dict(state.offices[effect["office"]])
-    del holders[effect["member"]]
-    return _set_office_holders(state, effect["office"], holders)
+    return vacate_seat(state, effect["office"], effect["member"])
+
+
+def get_office_holders(state: CoopState, office: str) -> dict[bytes, int]:
+    """Return member ID -> end of term in ms for the elected holders of an office, which can be that of the tellers."""
+    if office == TELLERS_OFFICE:
+        return dict.fromkeys(state.elected, state.elected_until_ms)
+    return dict(state.offices.get(office, ()))
+
+
+def vacate_seat(state: CoopState, office: str, member_id: bytes) -> CoopState:
+    """Return the state with an office holder's term ended."""
+    if office == TELLERS_OFFICE:
+        return state.without_elected(member_id)
+    holders = get_office_holders(state, office)
+    del holders[member_id]
+    return _set_office_holders(state, office, holders)
 
 
 def _set_office_holders(state: CoopState, office: str, holders: dict[bytes, int]) -> CoopState:
@@ -217,6 +231,7 @@ EFFECTS: dict[str, EffectDefinition] = {
         },
         charter.SPENDING,
         _enact_resolution,
+        optional_fields={"payee": _MEMBER},
     ),
     "admit": EffectDefinition(
         member_effects.ADMIT_FIELDS, charter.ADMISSION, member_effects.enact_admit, member_effects.check_admit

@@ -109,6 +109,15 @@ PARAMETERS: dict[str, PolicyParameter] = {
         choices=("members", "public"),
     ),
     "seconders": PolicyParameter(0, "number of seconders required to bring a proposal to a vote", 0, 20),
+    "recuse_payee": PolicyParameter(
+        "yes", "whether the payee of a spending proposal is excluded from the vote on it", choices=("yes", "no")
+    ),
+    "recuse_subject": PolicyParameter(
+        "yes",
+        "whether a member is excluded from the vote on their own suspension, expulsion or recall",
+        choices=("yes", "no"),
+    ),
+    "max_proxies": PolicyParameter(2, "number of proxies that one member can hold (0 for no proxy voting)", 0, 10),
     "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
     "poll_extension_ms": PolicyParameter(

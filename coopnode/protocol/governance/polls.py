@@ -7,8 +7,8 @@ tally of a node's ballots and the official tally of those named by a block. See 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -17,8 +17,9 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import tally
 from coopnode.protocol.governance.charter import VotingRule
+from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.governance.tally import CountResult, PollQuestion
+from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion
 from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 
 
@@ -31,6 +32,7 @@ class PollResult(StrEnum):
     NO_QUORUM = "no_quorum"
     VOID = "void"
     """Passed, but could no longer take effect or was overturned on appeal."""
+    WITHDRAWN = "withdrawn"
 
 
 class InterimResult(NamedTuple):
@@ -47,6 +49,7 @@ class PollState:
     """A poll that is open, or has passed and is waiting to take effect."""
 
     proposal: SignedStatement
+    """Its `fields` hold the current wording and candidates; see `revisions`."""
     decision: str
     """The class of decision, which selects the voting rule in the charter."""
     rule: VotingRule
@@ -70,6 +73,11 @@ class PollState:
     enact_at_ms: int | None = None
     """When the poll takes effect; None until it has passed."""
     chosen: tuple[int, ...] = ()
+    revisions: ProposalRevisions = field(default_factory=ProposalRevisions)
+    interested_id: bytes | None = None
+    """The active member who is the proposal's subject or payee. They are recused unless they are among `voters`."""
+    proxies: tuple[tuple[bytes, bytes], ...] = ()
+    """Sorted (giver ID, holder ID) pairs of the proxies that apply."""
 
     @property
     def poll_id(self) -> bytes:
@@ -82,10 +90,38 @@ class PollState:
         effect: dict[str, Any] = self.proposal.fields["effect"]
         return effect
 
+    @property
+    def base_id(self) -> bytes:
+        """The ID that amendments must name as their base."""
+        return self.revisions.base_id or self.poll_id
+
+    @property
+    def allows_proxies(self) -> bool:
+        """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice."""
+        return not self.proposal.fields.get("secret")
+
+    def is_controlled_by(self, member_id: bytes) -> bool:
+        """Return whether the member can withdraw or amend alone: the proposer, until a majority amends the proposal."""
+        return member_id == self.proposal.member_id and self.revisions.base_id is None
+
+    def get_represented(self, voted: Collection[bytes]) -> dict[bytes, bytes]:
+        """Return giver ID -> holder ID for the members who vote by proxy if those in `voted` have a counted ballot."""
+        voted = frozenset(voted)
+        return {giver: holder for giver, holder in self.proxies if giver not in voted and holder in voted}
+
+    def list_choices(self, ballots: Iterable[SignedStatement]) -> list[BallotChoice]:
+        """Return the choices to count, given one ballot per voter. A holder's choice is repeated for each proxy."""
+        choices = {ballot.member_id: ballot.fields["choice"] for ballot in ballots}
+        return [*choices.values(), *(choices[holder] for holder in self.get_represented(choices).values())]
+
     @cached_property
     def question(self) -> PollQuestion:
         """The settings needed to count the ballots, such as the voting method and the number of options and seats."""
-        fields = self.proposal.fields
+        fields, responses, accepted = self.proposal.fields, dict(self.revisions.responses), None
+        if self.effect["kind"] == "elect":
+            accepted = frozenset(
+                index for index, member in enumerate(self.effect["candidates"]) if responses.get(member)
+            )
         return PollQuestion(
             fields["method"],
             len(fields["options"]),
@@ -94,6 +130,9 @@ class PollState:
             self.rule.threshold,
             self.low,
             self.high,
+            # No member can remove another, or be paid, on the strength of a single vote.
+            min_yes=1 if self.interested_id is None else min(2, len(self.voters)),
+            accepted=accepted,
         )
 
     @cached_property
@@ -145,6 +184,9 @@ class PollState:
             self.is_reopened,
             self.enact_at_ms,
             list(self.chosen),
+            self.revisions.to_row(),
+            self.interested_id,
+            [list(pair) for pair in self.proxies],
         ]
 
 
@@ -182,9 +224,14 @@ def draw_tie_break_order(seed: bytes, option_count: int) -> tuple[int, ...]:
 
 
 def check_ballot(ballot: SignedStatement, poll: PollState) -> None:
-    """Validate a ballot against its poll. Raises ProtocolError (not_entitled, wrong_choice)."""
+    """Validate a ballot against its poll. Raises ProtocolError (not_entitled, unknown_proposal, wrong_choice)."""
     if ballot.member_id not in poll.electorate:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only members eligible on the record date may vote")
+    version = ballot.fields.get("version", 0)
+    if version > poll.revisions.version:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "this version of the proposal is not known yet")
+    if version < poll.revisions.version:
+        raise ProtocolError(RejectionReason.WRONG_CHOICE, "the proposal has changed since this ballot was cast")
     tally.check_choice(poll.question, ballot.fields["choice"])
 
 
@@ -195,6 +242,8 @@ def check_count_plausible(count: CountResult, poll: PollState) -> None:
     """
     question, chosen = poll.question, count.chosen
     possible = range(poll.low, poll.high + 1) if question.method == "number" else range(question.option_count)
+    if question.accepted is not None and not question.accepted.issuperset(chosen):
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "a winner has not accepted their nomination")
     if (
         len(chosen) > min(question.seats, len(set(chosen)))
         or any(value not in possible for value in chosen)
@@ -211,10 +260,10 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
     """
     latest: dict[bytes, list[SignedStatement]] = {}
     for ballot in ballots:
-        if ballot.fields["proposal"] != poll.poll_id or ballot.member_id not in poll.electorate:
+        if ballot.fields["proposal"] != poll.poll_id:
             continue
         try:
-            tally.check_choice(poll.question, ballot.fields["choice"])
+            check_ballot(ballot, poll)
         except ProtocolError:
             continue
         current = latest.get(ballot.member_id)
@@ -222,13 +271,14 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
             latest[ballot.member_id] = [ballot]
         elif ballot.order == current[0].order and all(ballot.statement_id != other.statement_id for other in current):
             current.append(ballot)
-    choices = [current[0].fields["choice"] for current in latest.values() if len(current) == 1]
+    counted = [current[0] for current in latest.values() if len(current) == 1]
+    choices = poll.list_choices(counted)
     count = tally.count_choices(poll.question, choices)
     return PollTally(
         count,
         len(poll.voters),
         poll.quorum,
-        equivocator_count=len(latest) - len(choices),
+        equivocator_count=len(latest) - len(counted),
         ties=find_ties(poll.question, count, choices),
     )
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import takewhile
 
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, member_effects
+from coopnode.protocol.governance import effects, member_effects, proxies
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, CoopState
 
@@ -26,7 +26,7 @@ def apply_due_effects(state: CoopState) -> CoopState:
         state = _end_terms(_restore_voting_rights(state))
         due_polls = [poll for poll in state.polls.values() if _is_due(poll, state)]
         if not due_polls:
-            return state
+            return proxies.update_poll_proxies(state)
         state = _enact_or_void(min(due_polls, key=lambda candidate: (candidate.enact_at_ms, candidate.poll_id)), state)
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from heapq import nsmallest
-from typing import Any
+from typing import Any, NamedTuple
 
 from coopnode.protocol.catalog import incremental_trie, trie
 from coopnode.protocol.catalog.incremental_trie import IncrementalTrie
@@ -22,7 +22,7 @@ from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.charter import VotingRule, resolve_rules
 from coopnode.protocol.governance.parameters import PolicyValue
-from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
 from coopnode.protocol.limits import MAX_TELLERS
 
@@ -103,12 +103,14 @@ class PollOutcome:
     eligible_count: int
     chosen: tuple[int, ...]
     """Winning options in order, the median for a numeric poll, or empty for a motion."""
+    amendment_id: bytes | None = None
+    """The amendment with the final wording, if the proposal was amended."""
 
     @property
     def row(self) -> tuple[bytes, bytes]:
         """The outcome's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.decision, self.result.value, self.slot, self.time_ms, self.voters, self.eligible_count]
-        return b"outcome/" + self.poll_id, encode([*value, list(self.chosen)])
+        return b"outcome/" + self.poll_id, encode([*value, list(self.chosen), self.amendment_id])
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,6 +128,16 @@ class AttestationEntry:
 
     attester_id: bytes
     until_ms: int
+
+
+class ProxyEntry(NamedTuple):
+    """A member's latest `proxy` statement. It is kept after a revocation, so that older ones cannot be replayed."""
+
+    holder_id: bytes | None
+    since_ms: int
+    until_ms: int
+    epoch: int
+    revision: int
 
 
 class MemberRoster(dict[bytes, MemberEntry]):
@@ -205,10 +217,14 @@ class CoopState:
     attested: Mapping[tuple[bytes, str], tuple[AttestationEntry, ...]] = field(default_factory=dict)
     """(member ID, criterion) -> attestations, sorted by attester."""
     invitation_uses: Mapping[bytes, int] = field(default_factory=dict)
+    proxies: Mapping[bytes, ProxyEntry] = field(default_factory=dict)
+    """By giver ID."""
+    resignations: Mapping[tuple[bytes, str], tuple[int, ...]] = field(default_factory=dict)
+    """(member ID, office) -> the times at which the member resigned from it."""
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
-        default=StateHashCache(({},) * 8, incremental_trie.EMPTY_TRIE), compare=False, repr=False
+        default=StateHashCache(({},) * 10, incremental_trie.EMPTY_TRIE), compare=False, repr=False
     )
     """Hashes of this state or an ancestor, so that unchanged entries are not hashed again."""
 
@@ -335,8 +351,8 @@ class CoopState:
 
     def with_outcome(self, poll: PollState, result: PollResult) -> CoopState:
         """Return the state with the poll closed and its last count recorded as the outcome."""
-        assert poll.last_count is not None, "a poll cannot end without a count"
-        summary = (poll.last_count.voters, len(poll.voters), poll.last_count.chosen)
+        count, amendment = poll.last_count or InterimResult(False, False, (), 0), poll.revisions.amendment
+        summary = (count.voters, len(poll.voters), count.chosen, None if amendment is None else amendment.statement_id)
         outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
         polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}
         return replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
@@ -392,6 +408,8 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
         encode([[entry.attester_id, entry.until_ms] for entry in attestations]),
     ),
     "invitation_uses": lambda invitation, uses: (b"invitation/" + invitation, encode(uses)),
+    "proxies": lambda giver_id, entry: (b"proxy/" + giver_id, encode(list(entry))),
+    "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
 }
 """State attribute -> function that encodes one of its items as a (key, value) entry."""
 

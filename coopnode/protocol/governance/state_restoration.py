@@ -18,6 +18,7 @@ from coopnode.protocol.governance import statements, visibility
 from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
+from coopnode.protocol.governance.revisions import parse_revisions, revise_proposal
 from coopnode.protocol.governance.state import (
     AttestationEntry,
     CoopState,
@@ -25,9 +26,21 @@ from coopnode.protocol.governance.state import (
     MemberRoster,
     PolicyEntry,
     PollOutcome,
+    ProxyEntry,
 )
 
-ENTRY_KINDS = ("member", "poll", "outcome", "policy", "charter", "office", "attested", "invitation")
+ENTRY_KINDS = (
+    "member",
+    "poll",
+    "outcome",
+    "policy",
+    "charter",
+    "office",
+    "attested",
+    "invitation",
+    "proxy",
+    "resigned",
+)
 
 
 def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
@@ -95,6 +108,11 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
             for key, value in by_kind["attested"].items()
         },
         invitation_uses=by_kind["invitation"],
+        proxies={key: ProxyEntry(*value) for key, value in by_kind["proxy"].items()},
+        resignations={
+            (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
+            for key, value in by_kind["resigned"].items()
+        },
     )
 
 
@@ -105,8 +123,10 @@ def parse_member_entry(member_id: bytes, row: list[Any]) -> MemberEntry:
 
 
 def _parse_outcome(poll_id: bytes, row: list[Any]) -> PollOutcome:
-    decision, result, slot, time_ms, voters, eligible_count, chosen = row
-    return PollOutcome(poll_id, decision, PollResult(result), slot, time_ms, voters, eligible_count, tuple(chosen))
+    decision, result, slot, time_ms, voters, eligible_count, chosen, amendment_id = row
+    return PollOutcome(
+        poll_id, decision, PollResult(result), slot, time_ms, voters, eligible_count, tuple(chosen), amendment_id
+    )
 
 
 def _parse_poll(row: list[Any]) -> PollState:
@@ -125,9 +145,12 @@ def _parse_poll(row: list[Any]) -> PollState:
         last_count,
         *rest,
     ) = row
-    is_extended, is_reopened, enact_ms, chosen = rest
+    is_extended, is_reopened, enact_ms, chosen, revisions_row, interested_id, proxies = rest
+    revisions = parse_revisions(revisions_row)
     return PollState(
-        proposal=statements.decode_statement(proposal),
+        proposal=revise_proposal(
+            statements.decode_statement(proposal), revisions.amendment, dict(revisions.nominations)
+        ),
         decision=decision,
         rule=parse_rule(rule),
         slot=slot,
@@ -146,4 +169,7 @@ def _parse_poll(row: list[Any]) -> PollState:
         is_reopened=is_reopened,
         enact_at_ms=enact_ms,
         chosen=tuple(chosen),
+        revisions=revisions,
+        interested_id=interested_id,
+        proxies=tuple(map(tuple, proxies)),
     )

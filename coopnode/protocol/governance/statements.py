@@ -45,6 +45,8 @@ from coopnode.protocol.limits import (
 CONTACT, INVITATION, APPLICATION = "contact", "invitation", "application"
 PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "comment", "outcome"
 BALLOT_LIST, EXHIBIT = "ballot_list", "exhibit"
+WITHDRAWAL, AMENDMENT, ENDORSEMENT = "withdrawal", "amendment", "endorsement"
+NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignation", "proxy"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
 READY, HEARTBEAT = "ready", "heartbeat"
@@ -104,6 +106,14 @@ class StatementSchema:
     allow_extra: bool = False
 
 
+_WORDING: dict[str, validation.FieldValidator] = {
+    "title": validation.text(1, MAX_TITLE_BYTES),
+    "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+    "options": validation.array(validation.text(1, 100), 0, MAX_OPTIONS),
+    "seats": validation.integer(1, MAX_OPTIONS),
+    "effect": _validate_effect,
+}
+
 STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     # How to reach a member's node. Unknown fields are ignored for forward compatibility.
     CONTACT: StatementSchema(
@@ -125,26 +135,40 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     ),
     PROPOSAL: StatementSchema(
         {
-            "title": validation.text(1, MAX_TITLE_BYTES),
-            "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+            **_WORDING,
             "method": validation.text(1, 32),
-            "options": validation.array(validation.text(1, 100), 0, MAX_OPTIONS),
-            "seats": validation.integer(1, MAX_OPTIONS),
             # Applies only if longer than the charter's voting window.
             "window_ms": _MS,
             "hidden": validation.boolean,
             "review_ms": _MS,
-            "effect": _validate_effect,
         },
         # Each proposal has its own slot, so it cannot be edited.
         slot_fields=("epoch", "revision"),
-        optional={"salt": _SALT},
+        # The requested dates for voting come with the IANA time zone in which to show them.
+        optional={"salt": _SALT, "opens_ms": _MS, "closes_ms": _MS, "time_zone": validation.text(1, 64)},
     ),
+    WITHDRAWAL: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
+    # A complete substitute for the wording. `base` is the proposal, or the latest amendment that a majority adopted.
+    AMENDMENT: StatementSchema({"proposal": _HASH, "base": _HASH, **_WORDING}, slot_fields=("proposal",), optional={"salt": _SALT}),
+    ENDORSEMENT: StatementSchema(
+        {"proposal": _HASH, "base": _HASH, "amendment": _HASH}, slot_fields=("proposal", "amendment")
+    ),
+    NOMINATION: StatementSchema({"proposal": _HASH, "candidate": _MEMBER}, slot_fields=("proposal", "candidate")),
+    CANDIDACY: StatementSchema({"proposal": _HASH, "accept": validation.boolean}, slot_fields=("proposal",)),
+    RESIGNATION: StatementSchema(
+        {"office": validation.text(1, MAX_NAME_BYTES), "until_ms": _MS}, slot_fields=("office",)
+    ),
+    # Without a holder, it revokes the author's proxy.
+    PROXY: StatementSchema({"until_ms": _MS}, optional={"holder": _MEMBER}),
     SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     BALLOT: StatementSchema(
         {"proposal": _HASH, "choice": _validate_choice},
         slot_fields=("proposal",),
-        optional={"reason": validation.text(1, 2000), "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS)},
+        optional={
+            "reason": validation.text(1, 2000),
+            "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS),
+            "version": validation.integer(1, 2**32),
+        },
     ),
     # The ballots that a teller had received by closing time; see `ballot_timeliness`.
     BALLOT_LIST: StatementSchema(

@@ -354,6 +354,8 @@ def _question_from_input(inputs: VectorInput) -> tally.PollQuestion:
     fields = dict(inputs["question"])
     option_count, tie_break_order = fields.pop("options"), tuple(fields.pop("tie_break_order"))
     fields["threshold"] = Fraction(*fields["threshold"])
+    if "accepted" in fields:
+        fields["accepted"] = frozenset(fields["accepted"])
     return tally.PollQuestion(**fields, option_count=option_count, tie_break_order=tie_break_order)
 
 

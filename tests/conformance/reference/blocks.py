@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from tests.conformance.reference import procedure
 from tests.conformance.reference.effects import enact_poll, has_appeal, pending_expulsions
 from tests.conformance.reference.encoding import (
     Validator,
@@ -37,6 +38,7 @@ ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
     "return": {"statement": SIGNED},
     "evidence": {"first": SIGNED, "second": SIGNED},
     "open": {"proposal": SIGNED, "seconds": array_of(0, 20, SIGNED)},
+    **{kind: {"statement": SIGNED} for kind in procedure.KINDS},
 }
 QUORUM_SIZES = {1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 6: 4, 7: 5, 10: 7, 13: 9}
 
@@ -64,6 +66,8 @@ def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
             apply_silence(state, action["members"], is_dormant=action["dormant"])
         case "open":
             open_poll(state, action["proposal"], action["seconds"])
+        case _ if name in procedure.KINDS:
+            procedure.apply_procedure(state, name, action["statement"])
         case _:
             apply_status_change(state, name, action["statement"])
 
@@ -220,6 +224,7 @@ def apply_due_effects(state: ReferenceState) -> None:
             if poll["enact"] is not None and poll["enact"] <= now and not has_appeal(state, poll_id)
         ]
         if not due:
+            procedure.update_proxies(state)
             return
         enact_poll(state, min(due)[1])
 

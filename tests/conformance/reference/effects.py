@@ -55,7 +55,14 @@ EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
 
 
 def get_proposal(poll: dict[str, Any]) -> dict[str, Any]:
-    return parse_statement(poll["proposal"], "proposal")
+    """Return a poll's proposal with its current wording and candidates."""
+    proposal, (_, amendment, _, _, _, nominations, _) = parse_statement(poll["proposal"], "proposal"), poll["revisions"]
+    if amendment is not None:
+        proposal |= {name: parse_statement(amendment)[name] for name in ("title", "text", "options", "seats", "effect")}
+    for nominee, _ in nominations:
+        proposal["effect"]["candidates"].append(nominee)
+        proposal["options"].append(nominee.hex())
+    return proposal
 
 
 def pending_expulsions(state: ReferenceState) -> set[bytes]:
@@ -75,7 +82,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
     kind = effect["kind"]
     require(kind in EFFECTS, "unknown_effect")
     fields, decision, methods = EFFECTS[kind]
-    check_fields(effect, {"kind": text_field(1, 32), **fields})
+    check_fields(effect, {"kind": text_field(1, 32), **fields}, {"payee": MEMBER} if kind == "spend" else None)
     require(not methods or proposal["method"] in methods, "wrong_method")
     member = effect.get("member", b"")
     match kind:

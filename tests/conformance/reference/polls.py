@@ -56,19 +56,19 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_action")
     decision = check_effect(state, proposal)
     rule = state.charter[decision]
-    opens = state.time_ms + rule[0]
+    voters, interested = select_voters(state, proposal["effect"])
+    responses = [[author, True]] if author in proposal["effect"].get("candidates", []) else []
     bounds = [0, 0]
     if proposal["method"] == "number":
         bounds = [-(2**53), 2**53]
         if proposal["effect"]["kind"] == "set_by_median":
             bounds = list(state.allowed_range(proposal["effect"]["name"]))
-    options = range(len(proposal["options"]))
-    tie_break_order = sorted(options, key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
+    tie_break_order = draw_lots(state, len(proposal["options"]))
     values = [
-        *(data, decision, rule, state.slot, opens, opens + min(90 * DAY, max(rule[1], proposal["window_ms"]))),
+        *(data, decision, rule, state.slot, *get_period(proposal, rule, state.time_ms + rule[0])),
         *(
             state.get_number("poll_extension_ms"),
-            b"".join(state.active()),
+            b"".join(voters),
             tie_break_order,
             bounds,
             0,
@@ -78,6 +78,7 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
             None,
             [],
         ),
+        *([0, None, None, [], [], [], responses], interested, []),
     ]
     poll = dict(zip(POLL_FIELDS, values, strict=True))
     check_question(get_question(poll))
@@ -90,8 +91,37 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     state.polls[proposal["id"]] = poll
 
 
+def draw_lots(state: ReferenceState, options: int) -> list[int]:
+    return sorted(range(options), key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
+
+
+def get_period(proposal: dict[str, Any], rule: list[Any], earliest: int) -> tuple[int, int]:
+    opens = earliest
+    if proposal["effect"]["kind"] != "appeal" and proposal.get("opens_ms", 0) > earliest:
+        opens = min(proposal["opens_ms"], earliest + 90 * DAY)
+    closes = proposal.get("closes_ms", opens + proposal["window_ms"])
+    return opens, min(max(closes, opens + rule[1]), opens + 90 * DAY)
+
+
+def select_voters(state: ReferenceState, effect: dict[str, Any]) -> tuple[list[bytes], bytes | None]:
+    """Return a new poll's voters and its interested member."""
+    voters = state.active()
+    is_spending = effect["kind"] == "spend"
+    member = effect.get("payee" if is_spending else "member")
+    if effect["kind"] not in ("spend", "suspend", "expel", "recall") or member not in voters:
+        return voters, None
+    if len(voters) >= 3 and state.get_choice("recuse_payee" if is_spending else "recuse_subject") == "yes":
+        voters.remove(member)
+    return voters, member
+
+
 def get_question(poll: dict[str, Any]) -> dict[str, Any]:
-    proposal = parse_statement(poll["proposal"])
+    proposal = get_proposal(poll)
+    accepted = [
+        option
+        for option, candidate in enumerate(proposal["effect"].get("candidates", []))
+        if [candidate, True] in poll["revisions"][6]
+    ]
     return {
         "method": proposal["method"],
         "options": len(proposal["options"]),
@@ -100,6 +130,8 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         "threshold": poll["rule"][3],
         "low": poll["bounds"][0],
         "high": poll["bounds"][1],
+        "min_yes": 2 if poll["interested"] is not None and len(get_voters(poll)) > 1 else 1,
+        "accepted": accepted if proposal["effect"]["kind"] == "elect" else None,
     }
 
 
@@ -120,6 +152,8 @@ def check_ballot(state: ReferenceState, ballot: dict[str, Any]) -> dict[str, Any
     require(poll is not None, "unknown_proposal")
     assert poll is not None
     require(ballot["member"] in get_voters(poll), "not_entitled")
+    require(ballot.get("version", 0) <= poll["revisions"][0], "unknown_proposal")
+    require(ballot.get("version", 0) == poll["revisions"][0], "wrong_choice")
     require(is_valid_choice(get_question(poll), ballot["choice"]), "wrong_choice")
     require(ballot["epoch"] >= state.members[ballot["member"]]["epoch"], "epoch_not_fenced")
     return poll
@@ -142,6 +176,7 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
     bits = "".join(f"{byte:08b}" for byte in action["voted"])
     require(len(action["voted"]) == (len(voters) + 7) // 8 and "1" not in bits[len(voters) :], "wrong_shape")
     voted = [voter for voter, bit in zip(voters, bits, strict=False) if bit == "1"]
+    voted += [giver for giver, holder in poll["proxies"] if holder in voted and giver not in voted]
     check_result(poll, action["result"], len(voted))
     number, _, has_result, chosen, _ = action["result"]
     reached = number >= get_quorum(poll)
@@ -174,6 +209,7 @@ def check_result(poll: dict[str, Any], result: list[Any], voted: int) -> None:
     question = get_question(poll)
     require(voters == voted, "wrong_count")
     require(len(set(chosen)) == len(chosen) <= question["seats"], "wrong_count")
+    require(question["accepted"] is None or set(chosen) <= set(question["accepted"]), "wrong_count")
     if question["method"] == "yes_no":
         require(not chosen, "wrong_count")
     else:
@@ -225,7 +261,9 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
         if ballot["order"] >= highest:
             candidates[ballot["id"]] = ballot
     single = [next(iter(candidates.values())) for candidates in latest.values() if len(candidates) == 1]
-    result = tally_choices(get_question(poll), [item["choice"] for item in single])
+    own = {item["member"]: item["choice"] for item in single}
+    by_proxy = [own[holder] for giver, holder in poll["proxies"] if holder in own and giver not in own]
+    result = tally_choices(get_question(poll), [*own.values(), *by_proxy])
     reached = result["voters"] >= get_quorum(poll)
     return {
         "count": result,

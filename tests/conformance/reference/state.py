@@ -68,6 +68,7 @@ DEFAULT_RULES = {
 NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "fee_bp": (0, 0, 2000, 100, "number"),
     "seconders": (0, 0, 20, 0, "charter"),
+    "max_proxies": (2, 0, 10, 0, "charter"),
     "attesters": (0, 0, 10, 0, "charter"),
     "wait_ms": (30 * DAY, 0, 366 * DAY, 0, "charter"),
     "poll_extension_ms": (DAY, 0, 7 * DAY, 0, "charter"),
@@ -99,7 +100,12 @@ QUOTAS = {
 for _name, (_active, _applicant, _low, _high) in QUOTAS.items():
     NUMERIC_PARAMETERS[f"quota_active_{_name}"] = (_active, _low, _high, 0, "number")
     NUMERIC_PARAMETERS[f"quota_applicant_{_name}"] = (_applicant, _low, _high, 0, "number")
-CHOICE_PARAMETERS = {"admission": ("invitation", "vote"), "delivery_split": ("proportional", "shapley")}
+CHOICE_PARAMETERS = {
+    "admission": ("invitation", "vote"),
+    "delivery_split": ("proportional", "shapley"),
+    "recuse_payee": ("yes", "no"),
+    "recuse_subject": ("yes", "no"),
+}
 
 
 def check_policy_value(value: Any) -> None:
@@ -158,7 +164,7 @@ POLL_FIELDS = (
         "count_index",
         "lead",
     ),
-    *("extended", "reopened", "enact", "chosen"),
+    *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies"),
 )
 StateRow = dict[str, Any]
 
@@ -178,6 +184,8 @@ class ReferenceState:
         self.offices: dict[str, dict[bytes, int]] = {}
         self.attested: dict[tuple[bytes, str], dict[bytes, int]] = {}
         self.uses: dict[bytes, int] = {}
+        self.proxies: dict[bytes, list[Any]] = {}
+        self.resigned: dict[bytes, list[int]] = {}
         self.polls: dict[bytes, StateRow] = {}
         self.outcomes: dict[bytes, list[Any]] = {}
         self.logs: dict[bytes, dict[bytes, dict[str, Any]]] = {}
@@ -207,6 +215,8 @@ class ReferenceState:
             if authors:
                 out[b"attested/" + about + criterion.encode()] = [[item, authors[item]] for item in sorted(authors)]
         out |= {b"invitation/" + item: number for item, number in self.uses.items()}
+        out |= {b"proxy/" + giver: value for giver, value in self.proxies.items()}
+        out |= {b"resigned/" + seat: times for seat, times in self.resigned.items()}
         out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
         return {key: encode_canonical(value) for key, value in out.items()}
@@ -233,6 +243,10 @@ class ReferenceState:
                     self.attested[rest[:20], rest[20:].decode()] = dict(value)
                 case b"invitation":
                     self.uses[rest] = value
+                case b"proxy":
+                    self.proxies[rest] = value
+                case b"resigned":
+                    self.resigned[rest] = value
                 case b"poll":
                     self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=True))
                 case b"outcome":
@@ -343,9 +357,10 @@ class ReferenceState:
     def close_poll(self, poll_id: bytes, result: str) -> None:
         """Move a poll from the open polls to the outcomes."""
         poll = self.polls.pop(poll_id)
-        _, _, chosen, voters = poll["lead"]
+        _, _, chosen, voters = poll["lead"] or (False, False, [], 0)
+        amendment = poll["revisions"][1] and parse_statement(poll["revisions"][1])["id"]
         entitled = len(poll["voters"]) // 20
-        self.outcomes[poll_id] = [poll["class"], result, self.slot, self.time_ms, voters, entitled, chosen]
+        self.outcomes[poll_id] = [poll["class"], result, self.slot, self.time_ms, voters, entitled, chosen, amendment]
 
     # Policy parameters
 

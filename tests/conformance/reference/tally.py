@@ -25,7 +25,8 @@ def check_question(question: dict[str, Any]) -> None:
     require(method in OPTION_LIMITS, "out_of_range")
     minimum, maximum = OPTION_LIMITS[method]
     require(minimum <= options <= maximum, "out_of_range")
-    require(1 <= seats <= (options if method in ("approval", "score", "ranked") else 1), "out_of_range")
+    most_seats = options if question.get("accepted") is None else 32
+    require(1 <= seats <= (most_seats if method in ("approval", "score", "ranked") else 1), "out_of_range")
     require(
         set(question["tie_break_order"]) == set(range(options)) and len(question["tie_break_order"]) == options,
         "out_of_range",
@@ -48,6 +49,11 @@ def is_valid_choice(question: dict[str, Any], choice: Any) -> bool:
         return False
     if method in ("score", "star"):
         return len(choice) == len(options) and set(choice) <= set(range(6))
+    if question.get("accepted") is not None:
+        if choice == ([] if method == "approval" else [len(options)]):
+            return True
+        if method == "ranked" and choice[-1:] == [len(options)]:
+            choice = choice[:-1]
     distinct = set(choice)
     in_order = method == "ranked" or choice == sorted(choice)
     return bool(choice) and distinct <= set(options) and len(distinct) == len(choice) and in_order

@@ -21,6 +21,26 @@ def make_question(
 
 COUNT_CASES: list[tuple[str, str, dict[str, Any], BallotGroups]] = [
     ("no ballot", "nothing is decided", make_question("yes_no"), []),
+    ("one yes of two needed", "somebody has an interest", make_question("yes_no", min_yes=2), [(1, "yes")]),
+    *(
+        (f"{method} election, {name}", description, make_question(method, 3, seats, accepted=[0, 1]), groups)
+        for method, seats, for_first, for_last, against_all in (
+            ("ranked", 2, [0], [2, 1], [3]),
+            ("approval", 2, [0], [1, 2], []),
+            ("score", 2, [5, 0, 0], [0, 1, 5], [0, 0, 0]),
+            ("star", 1, [5, 0, 0], [0, 1, 5], [0, 0, 0]),
+        )
+        for name, description, groups in (
+            ("rejected", "1 for and 4 against", [(1, for_first), (4, against_all)]),
+            ("not accepted", "the favorite cannot win", [(1, for_first), (4, for_last)]),
+        )
+    ),
+    (
+        "ranked election, against the rest",
+        "the second seat stays vacant",
+        make_question("ranked", 2, 2, accepted=[0, 1]),
+        [(1, [0, 1]), (4, [1, 2])],
+    ),
     ("half", "half of the votes is no majority", make_question("yes_no"), [(2, "yes"), (2, "no"), (1, "abstain")]),
     ("more than half", "one more is enough", make_question("yes_no"), [(3, "yes"), (2, "no")]),
     (

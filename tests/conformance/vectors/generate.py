@@ -29,6 +29,7 @@ from tests.conformance.vectors import (
     messaging,
     objects,
     orders,
+    procedure,
     proposals,
     state_proofs,
     treasury,
@@ -71,6 +72,11 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "invitations": ("identity.md 3.1", "invitation codes", wire.build_invitation_vectors),
     "state_proofs": ("consensus.md 13", "state proofs", state_proofs.build_state_proof_vectors),
     "proposals": ("voting.md 1, 13", "opening polls", proposals.build_proposal_vectors),
+    "procedure": (
+        "voting.md 1.1 to 1.5, 3.1, 13.2",
+        "dates, withdrawals, amendments, nominations, recusal, proxies and resignations",
+        procedure.build_procedure_vectors,
+    ),
     "polls": ("voting.md 2, 3, 11, 12", "ballots, counts and the poll lifecycle", voting.build_voting_vectors),
     "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
@@ -96,7 +102,17 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
 }
 
 
-FILES_WITH_SHARED_VALUES = ("channel", "chain", "actions", "proposals", "polls", "effects", "orders", "goal_rooms")
+FILES_WITH_SHARED_VALUES = (
+    "channel",
+    "chain",
+    "actions",
+    "proposals",
+    "procedure",
+    "polls",
+    "effects",
+    "orders",
+    "goal_rooms",
+)
 """Files that store repeated values only once."""
 
 

@@ -479,6 +479,21 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     },
     "leave": {"slot": 0, "reason": "I retire."},
     "reactivate": {"slot": 0},
+    "withdrawal": {"proposal": PROPOSAL_ID},
+    "amendment": {
+        "proposal": PROPOSAL_ID,
+        "base": PROPOSAL_ID,
+        "title": "Open on Tuesdays",
+        "text": "",
+        "options": [],
+        "seats": 1,
+        "effect": {"kind": "resolve"},
+    },
+    "endorsement": {"proposal": PROPOSAL_ID, "base": PROPOSAL_ID, "amendment": make_bytes("amendment", 32)},
+    "nomination": {"proposal": PROPOSAL_ID, "candidate": make_member_id("dora")},
+    "candidacy": {"proposal": PROPOSAL_ID, "accept": True},
+    "resignation": {"office": "board", "until_ms": NOW_MS},
+    "proxy": {"holder": make_member_id("dora"), "until_ms": NOW_MS},
     "ballot_list": {
         "poll": PROPOSAL_ID,
         "count_index": 1,
@@ -590,6 +605,13 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "reason": [("a" * 2001, "out_of_range"), ("a\nb", "out_of_range"), ("", "ok")],
     },
     "leave": {"slot": [(-1, "out_of_range")], "reason": [("a" * 2001, "out_of_range"), ("", "ok")]},
+    "withdrawal": {"proposal": [(bytes(31), "wrong_shape")]},
+    "amendment": {"base": [(bytes(31), "wrong_shape")], "title": [("", "out_of_range")]},
+    "endorsement": {"amendment": [(bytes(31), "wrong_shape")]},
+    "nomination": {"candidate": [(bytes(32), "wrong_shape")]},
+    "candidacy": {"accept": [(1, "wrong_shape"), (False, "ok")]},
+    "resignation": {"office": [("", "out_of_range")]},
+    "proxy": {"holder": [(None, "wrong_shape")]},
     "reactivate": {"slot": [(2**48 + 1, "out_of_range")]},
     "ballot_list": {
         "poll": [(bytes(31), "wrong_shape")],
@@ -611,7 +633,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
 }
 
 
-OPTIONAL_FIELDS = {("ballot", "reason"), ("ballot_list", "base"), ("ballot_list", "removed_ids")}
+OPTIONAL_FIELDS = {("proxy", "holder"), ("ballot", "reason"), ("ballot_list", "base"), ("ballot_list", "removed_ids")}
 
 
 def build_statement_vectors() -> list[Vector]:
@@ -626,7 +648,7 @@ def build_statement_vectors() -> list[Vector]:
             without = {name: item for name, item in fields.items() if name != field}
             expect = "ok" if (kind, field) in OPTIONAL_FIELDS else "wrong_shape"
             add_read(f"{kind} without {field}", "a field is missing", make_statement(kind, "anna", without), expect)
-            for i, (value, reason) in enumerate(FIELD_CASES[kind][field]):
+            for i, (value, reason) in enumerate(FIELD_CASES[kind].get(field, ())):
                 data = make_statement(kind, "anna", {**fields, field: value})
                 summary = f"{field} is bad" if reason != "ok" else f"{field} is as much as allowed"
                 add_read(f"{kind}, {field}, {i}", summary, data, reason)

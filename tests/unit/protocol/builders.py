@@ -384,9 +384,19 @@ class CoopHarness:
         return {"kind": "open", "proposal": to_wire(proposal), "seconds": list(map(to_wire, seconds))}
 
     def open_poll(self, what: str = "resolve", *, proposer: MemberSigner | None = None, **overrides: Any) -> PollState:
-        """Commit a block that opens a poll."""
+        """Commit a block that opens a poll and, for an election, another in which the candidates accept."""
         proposal = self.make_proposal(what, proposer=proposer, **overrides)
-        return self.commit_block(self.make_open_action(proposal)).polls[proposal.statement_id]
+        self.commit_block(self.make_open_action(proposal))
+        acceptances = [
+            self.make_procedure_action(member, statements.CANDIDACY, proposal=proposal.statement_id, accept=True)
+            for member in self.members
+            if member.member_id in overrides.get("candidates", ()) and member.member_id != proposal.member_id
+        ]
+        return (self.commit_block(*acceptances) if acceptances else self.state).polls[proposal.statement_id]
+
+    def make_procedure_action(self, author: MemberSigner, kind: str, **fields: Any) -> Action:
+        """Return the action that carries a statement such as a nomination or a proxy."""
+        return {"kind": kind, "statement": to_wire(self.sign_statement(author, kind, **fields))}
 
     def make_ballot(self, poll: PollState, voter: MemberSigner, choice: Any = "yes", **fields: Any) -> SignedStatement:
         return self.sign_statement(voter, statements.BALLOT, proposal=poll.poll_id, choice=choice, **fields)

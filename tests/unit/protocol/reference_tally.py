@@ -20,8 +20,30 @@ def tally(question: Json, choices: list[Any]) -> Json:
     result: Json = {"voters": len(choices), "abstain": len(choices) - len(ballots)}
     if not ballots:
         return {**result, "passed": False, "chosen": [], "rounds": []}
-    passed, chosen, rounds = METHODS[question["method"]](question, ballots)
+    count = METHODS[question["method"]] if question.get("accepted") is None else tally_election
+    passed, chosen, rounds = count(question, ballots)
     return {**result, "passed": passed, "chosen": chosen, "rounds": [list(round_) for round_ in rounds]}
+
+
+def tally_election(question: Json, ballots: list[list[int]]) -> Any:
+    method, options = question["method"], range(question["options"])
+    named = ballots
+    if method in ("score", "star"):
+        named = [[option for option in options if ballot[option]] for ballot in ballots]
+    strict = [ballot for ballot in named if method != "ranked" or ballot[-1] == len(options)]
+    votes_for = [sum(option in ballot for ballot in named) for option in options]
+    against = [sum(option not in ballot for ballot in strict) for option in options]
+    electable = [option for option in sorted(question["accepted"]) if votes_for[option] > against[option]]
+    question = {
+        **question,
+        "tie_break_order": [option for option in question["tie_break_order"] if option in electable],
+    }
+    if method == "ranked":
+        question["seats"] = min(question["seats"], len(electable))
+        ballots = [kept for ballot in ballots if (kept := [option for option in ballot if option in electable])]
+    _, chosen, rounds = METHODS[method](question, ballots)
+    unaccepted = [option for option in options if option not in question["accepted"]]
+    return bool(chosen), chosen, [*rounds, ("support", unaccepted, electable, votes_for + against)]
 
 
 def tally_yes_no(question: Json, ballots: list[str]) -> Any:
@@ -29,7 +51,8 @@ def tally_yes_no(question: Json, ballots: list[str]) -> Any:
     share = Fraction(yes, yes + no)
     threshold = Fraction(*question["threshold"])
     return (
-        (share > threshold if threshold == Fraction(1, 2) else share >= threshold),
+        (share > threshold if threshold == Fraction(1, 2) else share >= threshold)
+        and yes >= question.get("min_yes", 1),
         [],
         [("votes", [], [], [yes, no])],
     )
@@ -110,7 +133,7 @@ def tally_ranked(question: Json, ballots: list[list[int]]) -> Any:
     votes = [Fraction(holder.count(option)) for option in options]
     stages: list[list[Fraction]] = []
     elected: list[int] = []
-    excluded: list[int] = []
+    excluded = [option for option in options if option not in lots]
     rounds: list[Any] = []
 
     def pick(tied: list[int], highest: bool) -> int:

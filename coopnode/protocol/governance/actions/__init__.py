@@ -1,7 +1,8 @@
 """Block actions: the changes to the co-op state that a consensus block can contain.
 
-`poll_lifecycle` opens and counts polls; `membership_changes` has the other actions. Time-triggered changes
-(`scheduled_effects`) need no action and are applied after each one. See protocol/spec/consensus.md.
+`poll_lifecycle` opens and counts polls, `procedure` has amendments, nominations and proxies, and `membership_changes`
+has the other actions. Time-triggered changes (`scheduled_effects`) need no action and are applied after each one. See
+protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
-from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle
+from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle, procedure
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.state import CoopState
 
@@ -29,6 +30,7 @@ ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState
     "silent": membership_changes.apply_silent,
     "return": membership_changes.apply_teller_return,
     "reactivate": membership_changes.apply_reactivate,
+    **dict.fromkeys(procedure.STATEMENT_HANDLERS, procedure.apply_procedure),
 }
 
 

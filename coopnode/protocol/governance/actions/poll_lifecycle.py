@@ -14,7 +14,16 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import ballot_timeliness, effects, parameters, polls, statements, tally
+from coopnode.protocol.governance import (
+    ballot_timeliness,
+    effects,
+    parameters,
+    polls,
+    recusal,
+    revisions,
+    statements,
+    tally,
+)
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
@@ -110,8 +119,9 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         _check_can_propose(proposal.member_id, state)
     decision = effects.check_effect(proposal, state)
     rule = state.charter[decision]
-    opens_ms = state.time_ms + rule.notice_ms
-    window_ms = rule.get_window_ms(proposal.fields["window_ms"])
+    opens_ms, closes_ms = revisions.get_voting_period(proposal.fields, rule, state.time_ms + rule.notice_ms)
+    voters, interested_id = recusal.select_voters(proposal, state)
+    is_candidate = proposal.member_id in proposal.fields["effect"].get("candidates", ())
     low, high = effects.get_ballot_range(proposal, state)
     poll = PollState(
         proposal=proposal,
@@ -119,12 +129,14 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         rule=rule,
         slot=state.slot,
         opens_at_ms=opens_ms,
-        closes_at_ms=opens_ms + window_ms,
+        closes_at_ms=closes_ms,
         extension_ms=parameters.get_int_parameter(state.policy, "poll_extension_ms"),
-        voters=state.active,
+        voters=voters,
         tie_break_order=polls.draw_tie_break_order(state.block_id, len(proposal.fields["options"])),
         low=low,
         high=high,
+        revisions=revisions.ProposalRevisions(responses=((proposal.member_id, True),) if is_candidate else ()),
+        interested_id=interested_id,
     )
     tally.check_question(poll.question)
     return poll
@@ -156,7 +168,8 @@ def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockCo
         raise ProtocolError(RejectionReason.BAD_ACTION, "the poll is not due to be counted yet")
     voters = decode_voter_bitmap(action["voted"], poll)
     result = decode_count_result(action["result"])
-    if result.voters != len(voters):
+    participants = frozenset([*voters, *poll.get_represented(voters)])
+    if result.voters != len(participants):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the number of voters does not match the voter bitmap")
     polls.check_count_plausible(result, poll)
     ballots = block_context.get_ballots(action)
@@ -165,7 +178,7 @@ def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockCo
     counted, status = polls.advance_poll(poll, PollTally(result, len(poll.voters), poll.quorum), state.time_ms)
     if status is None and counted.enact_at_ms is None:
         return state.with_poll(counted)
-    state = _record_participation(state, poll, frozenset(voters))
+    state = _record_participation(state, poll, participants)
     if status is not None:
         return state.with_outcome(counted, status)
     return suspend_pending_expulsion(counted, state.with_poll(counted))
@@ -187,9 +200,7 @@ def build_count_action(
         "lists": [list(entry) for entry in sorted(lists)],
         "ballots": ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)),
         "voted": bytes(bits),
-        "result": encode_count_result(
-            tally.count_choices(poll.question, [ballot.fields["choice"] for ballot in ballots])
-        ),
+        "result": encode_count_result(tally.count_choices(poll.question, poll.list_choices(ballots))),
     }
 
 
@@ -224,7 +235,7 @@ def _recount(
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots do not match the count's hash or voter bitmap")
     for ballot in ballots:
         check_countable(ballot, poll, state)
-    if tally.count_choices(poll.question, [ballot.fields["choice"] for ballot in ballots]) != result:
+    if tally.count_choices(poll.question, poll.list_choices(ballots)) != result:
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots produce a different result")
 
 

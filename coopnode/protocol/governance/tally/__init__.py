@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance.tally import majority, median, ranked, scores
+from coopnode.protocol.governance.tally import majority, median, ranked, scores, support
 from coopnode.protocol.governance.tally.shared_types import (
     ABSTAIN,
     BallotChoice,
@@ -38,7 +38,10 @@ class VotingMethod:
     check: Callable[[PollQuestion, BallotChoice], None]
     """Raises ProtocolError (wrong_choice) for an invalid choice. Not called for abstentions."""
     count: Callable[[PollQuestion, Mapping[Any, int]], MethodResult]
-    """Counts a non-empty mapping of choice -> number of ballots, excluding abstentions."""
+    """Counts a non-empty mapping of choice -> number of ballots, excluding abstentions.
+
+    Only the options in the question's `tie_break_order` can win.
+    """
 
 
 METHODS: Mapping[str, VotingMethod] = {
@@ -58,7 +61,8 @@ def check_question(question: PollQuestion) -> None:
         raise _out_of_range_error(f"unknown voting method '{question.method}'")
     if not (1 <= question.option_count <= MAX_OPTIONS if method.has_options else question.option_count == 0):
         raise _out_of_range_error(f"a vote by {question.method} cannot have {question.option_count} options")
-    if not 1 <= question.seats <= (question.option_count if method.has_seats else 1):
+    max_seats = question.option_count if question.accepted is None else MAX_OPTIONS  # More can be nominated.
+    if not 1 <= question.seats <= (max_seats if method.has_seats else 1):
         raise _out_of_range_error(
             f"a vote by {question.method} on {question.option_count} options cannot fill {question.seats} seats"
         )
@@ -89,7 +93,13 @@ def count_choices(question: PollQuestion, choices: Iterable[BallotChoice]) -> Co
     voters, abstain = ballots.total(), ballots.pop(ABSTAIN, 0)
     if not ballots:
         return CountResult(voters, abstain, False, (), ())
-    return CountResult(voters, abstain, *METHODS[question.method].count(question, ballots))
+    count = METHODS[question.method].count
+    if question.accepted is None:
+        return CountResult(voters, abstain, *count(question, ballots))
+    support_round = support.count_support(question, ballots)
+    electable = tuple(option for option in question.tie_break_order if option in support_round[2])
+    passed, chosen, rounds = count(replace(question, tie_break_order=electable), ballots)
+    return CountResult(voters, abstain, passed, chosen, (*rounds, support_round))
 
 
 def _out_of_range_error(detail: str) -> ProtocolError:

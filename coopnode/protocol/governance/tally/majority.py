@@ -30,5 +30,5 @@ def count_yes_no(question: PollQuestion, ballots: Mapping[str, int]) -> MethodRe
     """Compare the share of yes among yes and no votes with the threshold."""
     yes, no = ballots.get(YES, 0), ballots.get(NO, 0)
     share = Fraction(yes, yes + no)
-    passed = share > HALF and share >= question.threshold
+    passed = share > HALF and share >= question.threshold and yes >= question.min_yes
     return passed, (), (("votes", (), (), (yes, no)),)

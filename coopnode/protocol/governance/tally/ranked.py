@@ -32,28 +32,37 @@ from coopnode.protocol.limits import STV_VOTE_SCALE
 
 
 def check_ranking(question: PollQuestion, choice: BallotChoice) -> None:
-    """Raise ProtocolError (wrong_choice) unless the choice is a non-empty list of distinct option indexes."""
+    """Raise ProtocolError (wrong_choice) unless the choice is a non-empty list of distinct option indexes.
+
+    In an election, it can end with the number of options, which is a vote against all candidates that it omits.
+    """
     options = parse_choice_list(choice)
+    if question.accepted is not None and options[-1:] == (question.option_count,):
+        options = options[:-1]
+        if not options:
+            return
     if not options or len(set(options)) != len(options) or min(options) < 0 or max(options) >= question.option_count:
         raise invalid_choice_error("a ballot must rank options in order of preference without duplicates, or abstain")
 
 
 def count_stv(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> MethodResult:
     """Elect the winners by single transferable vote, recording each stage of the count as a round."""
-    stv = _StvCount(question, ballots)
-    while len(stv.elected) < question.seats:
+    # A ballot that ranks nobody who can win is blank, and must not raise the quota.
+    electable = set(question.tie_break_order)
+    stv = _StvCount(question, {ranking: count for ranking, count in ballots.items() if electable.intersection(ranking)})
+    while len(stv.elected) < stv.seats:
         stv.run_stage()
-    return True, tuple(stv.elected), tuple(stv.rounds)
+    return bool(stv.elected), tuple(stv.elected), tuple(stv.rounds)
 
 
 class _StvCount:
     """State of a single transferable vote (STV) count in progress."""
 
     def __init__(self, question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> None:
-        self.seats = question.seats
+        self.seats = min(question.seats, len(question.tie_break_order))
         self.tie_break_order = question.tie_break_order
         self.total = sum(ballots.values()) * STV_VOTE_SCALE
-        self.quota = (sum(ballots.values()) // (question.seats + 1) + 1) * STV_VOTE_SCALE
+        self.quota = (sum(ballots.values()) // (self.seats + 1) + 1) * STV_VOTE_SCALE
         self.elected: list[int] = []
         self.continuing = set(question.tie_break_order)
         self.votes = [0] * question.option_count

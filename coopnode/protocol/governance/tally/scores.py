@@ -22,8 +22,13 @@ BallotCounts = Mapping[tuple[int, ...], int]
 
 
 def check_approval(question: PollQuestion, choice: BallotChoice) -> None:
-    """Raise ProtocolError (wrong_choice) unless the choice is a non-empty ascending list of option indexes."""
+    """Raise ProtocolError (wrong_choice) unless the choice is an ascending list of option indexes.
+
+    Only in an election can it be empty, which is a vote against every candidate.
+    """
     options = parse_choice_list(choice)
+    if not options and question.accepted is not None:
+        return
     if not options or list(options) != sorted(set(options)) or options[0] < 0 or options[-1] >= question.option_count:
         raise invalid_choice_error(
             "a ballot must list the approved options in ascending order without duplicates, or abstain"

@@ -43,6 +43,10 @@ class PollQuestion:
     """For number: the lowest allowed value."""
     high: int
     """For number: the highest allowed value."""
+    min_yes: int = 1
+    """For yes_no: the fewest yes votes that can carry the motion."""
+    accepted: frozenset[int] | None = None
+    """For an election: the candidates who have accepted their nomination. None for any other poll."""
 
 
 @dataclass(frozen=True, slots=True)

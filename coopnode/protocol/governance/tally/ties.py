@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from coopnode.protocol.governance.tally import scores
+from coopnode.protocol.governance.tally import scores, support
 from coopnode.protocol.governance.tally.shared_types import (
     ABSTAIN,
     BallotChoice,
@@ -56,12 +56,14 @@ def _iter_ties(
     question: PollQuestion, count: CountResult, index: int, ballots: scores.BallotCounts | None
 ) -> Iterator[CountTie]:
     kind, affected, chosen, totals = count.rounds[index]
+    last_kind, _, supported, _ = count.rounds[-1]
+    electable = supported if last_kind == support.SUPPORT_ROUND else range(question.option_count)
     if kind == "votes" and totals[0] == totals[1]:
         yield CountTie("result", "no_majority")
     elif kind == "median" and totals[0] + totals[1] == totals[2]:
         yield CountTie("result", "lower_value")
     elif kind in ("approvals", "scores") and chosen:
-        tied = tuple(option for option, total in enumerate(totals) if total == totals[chosen[-1]])
+        tied = tuple(option for option in electable if totals[option] == totals[chosen[-1]])
         if losers := [option for option in tied if option not in chosen]:
             rule = "lot" if kind == "approvals" else _find_score_rule(chosen[-1], losers, tied, ballots)
             winners = tuple(option for option in tied if option in chosen)
@@ -73,7 +75,9 @@ def _iter_ties(
         )
         yield CountTie("runoff", rule, tuple(sorted(affected)), chosen)
     elif kind in ("excluded", "surplus"):
-        yield from _iter_transfer_ties(count, count.rounds[:index], affected[0], is_surplus=kind == "surplus")
+        yield from _iter_transfer_ties(
+            count, count.rounds[:index], affected[0], electable, is_surplus=kind == "surplus"
+        )
 
 
 def _find_score_rule(
@@ -94,7 +98,7 @@ def _find_score_rule(
 
 
 def _iter_transfer_ties(
-    count: CountResult, earlier: Sequence[CountRound], option: int, *, is_surplus: bool
+    count: CountResult, earlier: Sequence[CountRound], option: int, electable: Sequence[int], *, is_surplus: bool
 ) -> Iterator[CountTie]:
     """Yield the tie, if any, from which `option` was picked for a transfer after the `earlier` stages."""
     votes = earlier[-1][3][:-1]
@@ -102,8 +106,8 @@ def _iter_transfer_ties(
     transferred = {other for _, affected, _, _ in earlier for other in affected}
     tied = tuple(
         other
-        for other, total in enumerate(votes)
-        if total == votes[option] and other not in transferred and (other in elected) == is_surplus
+        for other in electable
+        if votes[other] == votes[option] and other not in transferred and (other in elected) == is_surplus
     )
     # Options without votes transfer nothing, so their order matters only if one of them ends up with a seat.
     if len(tied) > 1 and (votes[option] or any(other in count.chosen for other in tied)):

@@ -1,0 +1,29 @@
+"""Conflicts of interest: the subject or payee of a proposal does not vote on it.
+
+Recusal must never leave a decision to one member. See protocol/spec/voting.md, section 1.5.
+"""
+
+from __future__ import annotations
+
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+
+MIN_VOTERS_AFTER_RECUSAL = 2
+_SUBJECT_EFFECTS = frozenset({"suspend", "expel", "recall"})
+"""Candidates vote in elections, and members must be able to vote against the replacement of their key. The subject of
+an appeal or a reinstatement has no vote in any case."""
+
+
+def select_voters(proposal: SignedStatement, state: CoopState) -> tuple[tuple[bytes, ...], bytes | None]:
+    """Return a new poll's sorted voters, and the active member with a personal interest in it, recused or not."""
+    effect = proposal.fields["effect"]
+    if effect["kind"] in _SUBJECT_EFFECTS:
+        interested_id, parameter = effect["member"], "recuse_subject"
+    else:
+        interested_id, parameter = effect.get("payee"), "recuse_payee"
+    others = tuple(member_id for member_id in state.active if member_id != interested_id)
+    if others == state.active:
+        return others, None
+    is_required = parameters.get_choice_parameter(state.policy, parameter) == "yes"
+    return others if is_required and len(others) >= MIN_VOTERS_AFTER_RECUSAL else state.active, interested_id

@@ -1,0 +1,39 @@
+"""Support in elections: a candidate can win only if more ballots are for them than against them.
+
+The rule is applied before the seats are filled, so a candidate without support never takes one from a candidate with
+support. See protocol/spec/voting.md, section 10.1.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from coopnode.protocol.governance.tally.shared_types import CountRound, PollQuestion
+
+SUPPORT_ROUND = "support"
+
+
+def count_support(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> CountRound:
+    """Return the round that decides who can be elected. `ballots` maps each choice to its number of ballots."""
+    votes_for, votes_against = [0] * question.option_count, [0] * question.option_count
+    for choice, count in ballots.items():
+        # Leaving a candidate off a ranking is no vote against them, or STV would not be proportional.
+        rejects_others = question.method != "ranked" or question.option_count in choice
+        for option in range(question.option_count):
+            if choice[option] > 0 if question.method in ("score", "star") else option in choice:
+                votes_for[option] += count
+            elif rejects_others:
+                votes_against[option] += count
+    return build_support_round(question, votes_for, votes_against)
+
+
+def build_support_round(question: PollQuestion, votes_for: Sequence[int], votes_against: Sequence[int]) -> CountRound:
+    """Return (label, candidates who have not accepted, candidates who can be elected, votes for and then against)."""
+    accepted = question.accepted or frozenset()
+    options = range(question.option_count)
+    return (
+        SUPPORT_ROUND,
+        tuple(option for option in options if option not in accepted),
+        tuple(option for option in options if option in accepted and votes_for[option] > votes_against[option]),
+        (*votes_for, *votes_against),
+    )
