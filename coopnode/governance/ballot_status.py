@@ -14,6 +14,7 @@ from coopnode.governance import labels
 from coopnode.governance.rpc_schemas import BallotStage, BallotStatus, UnconfirmedBallot
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -25,7 +26,11 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     governance, member_id = GovernanceView(tx, context), context.member_id
     summary, count = governance.chain.last_tallies.get(poll_id, (None, None))
     poll = context.require_membership().roster.polls.get(poll_id) or (count.poll if count else None)
+    if governance.get_state(poll_id) == "withdrawn":
+        return _build_status("not_cast", _("This proposal has been withdrawn."))
     if poll is not None and member_id not in poll.electorate:
+        if member_id == poll.interested_id:
+            return _build_status("not_cast", _("You are recused from this vote. You can still comment."))
         text = _("You are not eligible for this poll: the voters are fixed when a poll opens.")
         return _build_status("not_cast", text)
     if summary is not None and count is not None and count.is_decisive:
@@ -33,6 +38,8 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         last_cast = None if record is None else record.statement
         if member_id in count.voted:
             return _describe_counted(tx, governance, member_id, poll_id, last_cast, summary.slot)
+        if count.poll is not None and (holder_id := count.poll.get_represented(count.voted).get(member_id)):
+            return _describe_proxy_vote(tx, governance, count.poll, holder_id, last_cast, summary.slot)
         if last_cast is None:
             return _build_status("not_cast", _("The final count includes no ballot from you."))
         text = _(
@@ -107,6 +114,28 @@ def _describe_counted(
         return _build_status("counted_earlier", text, counted, block=slot)
     text = _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
     return _build_status("counted", text, counted or last_cast, block=slot)
+
+
+def _describe_proxy_vote(
+    tx: Transaction,
+    governance: GovernanceView,
+    poll: PollState,
+    holder_id: bytes,
+    last_cast: SignedStatement | None,
+    slot: int,
+) -> BallotStatus:
+    """Tell the giver of a proxy how their vote was cast."""
+    archived = map(statements.decode_statement, tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT))
+    counted = next((ballot for ballot in archived if ballot.member_id == holder_id), None)
+    name = governance.get_member_name(holder_id)
+    if counted is None:
+        text = _("{name} voted for you by proxy. Run `coopnode minutes verify` to fetch the ballot.", name=name)
+    else:
+        choice = labels.format_choice(counted.fields["choice"], governance.get_fields(poll.proposal))
+        text = _("{name} voted for you by proxy: {choice}.", name=name, choice=choice)
+    if last_cast is not None:
+        text += " " + _("Your own ballot did not count.")
+    return _build_status("counted_by_proxy", text, counted, block=slot)
 
 
 def _build_status(

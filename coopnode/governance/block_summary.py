@@ -7,16 +7,18 @@ passes. The summary therefore compares the co-op's state before and after the bl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from coopnode.common.i18n import _
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
+from coopnode.governance.procedure import history, schedule
 from coopnode.protocol.governance import ballot_timeliness, parameters, statements
-from coopnode.protocol.governance.actions import Action, poll_lifecycle
+from coopnode.protocol.governance.actions import Action, poll_lifecycle, procedure
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.polls import PollResult, PollState, PollTally
+from coopnode.protocol.governance.revisions import revise_proposal
 from coopnode.protocol.governance.state import (
     ACTIVE,
     ASSOCIATE,
@@ -27,6 +29,7 @@ from coopnode.protocol.governance.state import (
     CoopState,
     MemberEntry,
 )
+from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import BallotChoice
 from coopnode.protocol.governance.tally.ties import find_ties
 
@@ -40,7 +43,7 @@ class BlockChange:
 
     kind: str
     """One of founded, opened, counted, enacted, ended, policy, rule, joined, member, fault, returned, office,
-    tellers or attested.
+    tellers, attested, recusal, or the kind of a procedural statement such as amendment.
     """
     phrase: Phrase
     poll: PollState | None = None
@@ -50,6 +53,8 @@ class BlockChange:
     tally: PollTally | None = None
     is_decisive: bool = False
     """Whether the tally ended the voting, unlike an interim count or one that extended or reopened the poll."""
+    amended: SignedStatement | None = None
+    """For an amendment: the proposal as amended. `poll` has the wording that it replaced."""
 
 
 def summarize_block(
@@ -57,6 +62,7 @@ def summarize_block(
 ) -> tuple[BlockChange, ...]:
     """Return all changes made by a block, decisions first."""
     return (
+        *_iter_procedure(block, before, after),
         *_iter_tallies(block, before, after, load_ballots),
         *_iter_ended_polls(before, after),
         *_iter_policy_changes(before, after),
@@ -77,17 +83,35 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
             effect = poll.proposal.fields["effect"]
             opened = make_phrase(
                 "Poll opened: {title}, proposed by {member}{effect}. {number:,} eligible to vote, from "
-                "{opens:datetime} to {closes:datetime}.",
+                "{opens} to {closes}.",
                 title=_quote_title(poll),
                 member=poll.proposal.member_id,
                 effect=""
                 if effect["kind"] == "resolve"
                 else make_phrase("; if passed, it {effect}", effect=labels.describe_effect(effect)),
                 number=len(poll.voters),
-                opens=poll.opens_at_ms,
-                closes=poll.closes_at_ms,
+                opens=schedule.format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone")),
+                closes=schedule.format_moment(poll.closes_at_ms, poll.proposal.fields.get("time_zone")),
             )
             yield BlockChange("opened", opened, poll)
+            if interest := history.describe_interest(poll):
+                yield BlockChange("recusal", interest, poll)
+
+
+def _iter_procedure(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    """Yield withdrawals, adopted amendments, nominations with their answers, resignations and proxies."""
+    amended_polls: dict[bytes, PollState] = {}
+    for action in block.actions:
+        if action["kind"] not in procedure.STATEMENT_HANDLERS or action["kind"] == statements.ENDORSEMENT:
+            continue
+        statement = statements.decode_statement(action["statement"])
+        poll_id, amended = statement.fields.get("proposal", b""), None
+        poll = amended_polls.get(poll_id) or before.polls.get(poll_id)
+        if poll is not None and statement.kind == statements.AMENDMENT:
+            amended = revise_proposal(poll.proposal, statement, dict(poll.revisions.nominations))
+            amended_polls[poll_id] = replace(poll, proposal=amended)
+        phrase = history.describe_statement(statement, poll, after.polls.get(poll_id, poll))
+        yield BlockChange(statement.kind, phrase, poll, amended=amended)
 
 
 def _iter_tallies(
@@ -99,7 +123,7 @@ def _iter_tallies(
             count = poll_lifecycle.decode_count_result(action["result"])
             ties = find_ties(poll.question, count, None)
             if any(tie.rule == "unknown" for tie in ties):
-                ties = find_ties(poll.question, count, _load_counted_choices(action, load_ballots))
+                ties = find_ties(poll.question, count, _load_counted_choices(poll, action, load_ballots))
             tally = PollTally(count, len(poll.voters), poll.quorum, ties=ties)
             text = make_phrase(
                 "{title}: {result}. {turnout}. {consequence}",
@@ -114,12 +138,12 @@ def _iter_tallies(
             )
 
 
-def _load_counted_choices(action: Action, load_ballots: BallotLoader) -> list[BallotChoice] | None:
+def _load_counted_choices(poll: PollState, action: Action, load_ballots: BallotLoader) -> list[BallotChoice] | None:
     """Return the choices behind a count, or None if the archive does not hold exactly its ballots."""
     ballots = [statements.decode_statement(data) for data in load_ballots(action["poll"])]
     if ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) != action["ballots"]:
         return None
-    return [ballot.fields["choice"] for ballot in ballots]
+    return poll.list_choices(ballots)
 
 
 def _describe_result(poll: PollState, tally: PollTally, get_name: NameResolver) -> str:
@@ -156,7 +180,7 @@ def _describe_poll_result(result: PollResult) -> Phrase:
 def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
     """Yield the passed polls whose decision took effect or became void in a block."""
     for poll_id, outcome in after.outcomes.items():
-        if poll_id in before.outcomes or outcome.result in (PollResult.REJECTED, PollResult.NO_QUORUM):
+        if poll_id in before.outcomes or outcome.result not in (PollResult.PASSED, PollResult.VOID):
             continue
         poll = before.polls[poll_id]
         if outcome.result is PollResult.PASSED:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import reduce
@@ -17,7 +17,9 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule, parse_rule
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.governance.polls import PollTally
+from coopnode.protocol.governance.tally import CountResult
 from coopnode.protocol.governance.tally.majority import HALF
+from coopnode.protocol.governance.tally.support import SUPPORT_ROUND
 from coopnode.protocol.governance.tally.ties import CountTie
 
 _ = i18n._
@@ -80,6 +82,9 @@ def get_parameter_label(name: str) -> str:
         "wait_ms": _("the waiting period before new members can vote"),
         "poll_extension_ms": _("the extra voting time after a last-minute change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
+        "max_proxies": _("the number of proxies that one member can hold"),
+        "recuse_payee": _("the recusal of a payee from the vote on their payment"),
+        "recuse_subject": _("the recusal of a member from the vote on their suspension, expulsion or recall"),
         "teller_seats": _("the number of tellers"),
         "teller_silence_ms": _("how long a node can be offline before its member cannot be a teller"),
         "member_silence_ms": _("how long a node can be offline before its member becomes dormant"),
@@ -228,6 +233,10 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
             return make_phrase("removes {member} from office ({office})", member=member, office=fields["office"])
         case "spend":
             money = format_minor(fields["amount_minor"], fields["currency"])
+            if "payee" in fields:
+                return make_phrase(
+                    "pays {money} to {member} ({purpose})", money=money, member=fields["payee"], purpose=fields["to"]
+                )
             return make_phrase("spends {money} on {purpose}", money=money, purpose=fields["to"])
         case "admit":
             return make_phrase("admits {name}", name=get_applicant_name(fields["application"]))
@@ -285,7 +294,10 @@ def format_choice(choice: Any, proposal: Mapping[str, Any]) -> str:
     if proposal["method"] in ("score", "star"):
         return ", ".join(f"{option}: {score}" for option, score in zip(options, choice, strict=False))
     separator = " > " if proposal["method"] == "ranked" else ", "
-    return separator.join(options[index] for index in choice if index < len(options)) or _("none of them")
+    names = separator.join(options[index] for index in choice if index < len(options))
+    if not names:
+        return _("against all candidates")
+    return _("{names}, and against the others", names=names) if len(options) in choice else names
 
 
 def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
@@ -320,7 +332,21 @@ def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
     text = ", ".join(parts) or _("no ballots")
     if options and count.chosen:
         text += _("; selected: {names}", names=", ".join(options[item] for item in count.chosen))
-    return join_clauses(text, *(_format_tie(_serialize_tie(tie, options)) for tie in tally.ties))
+    ties = (_format_tie(_serialize_tie(tie, options)) for tie in tally.ties)
+    return join_clauses(text, *ties, *_iter_reasons_for_losing(tally.count, options))
+
+
+def _iter_reasons_for_losing(count: CountResult, options: Sequence[str]) -> Iterator[str]:
+    """Yield why candidates could not be elected, or why a motion without opposition failed."""
+    for kind, unaccepted, electable, votes in count.rounds:
+        if kind == "votes" and votes == (1, 0) and not count.passed:
+            yield _("two yes votes are needed")
+        for option, name in enumerate(options if kind == SUPPORT_ROUND else ()):
+            if option in unaccepted:
+                yield _("{name} has not accepted the nomination", name=name)
+            elif option not in electable:
+                votes_for, against = votes[option], votes[len(options) + option]
+                yield _("{name} lacks support: {yes} for, {no} against", name=name, yes=votes_for, no=against)
 
 
 def _serialize_tie(tie: CountTie, options: Sequence[str]) -> TieSchema:

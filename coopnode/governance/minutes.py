@@ -17,6 +17,7 @@ from coopnode.core.context import NodeContext
 from coopnode.governance import labels
 from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
+from coopnode.governance.procedure.history import compare_wording
 from coopnode.governance.schemas import (
     LaterDecisionSchema,
     MinutesBlockSchema,
@@ -193,10 +194,12 @@ def _serialize_change(
     change: BlockChange, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool
 ) -> MinutesEntrySchema:
     poll, voted, absent = change.poll, None, None
+    holders: dict[bytes, bytes] = {}
     if poll is not None and change.tally is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
         voter_ids = frozenset(change.voted)
         voted = renderer.get_sorted_names(voter_ids)
-        absent = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voter_ids)
+        holders = poll.get_represented(voter_ids)
+        absent = renderer.get_sorted_names(poll.electorate - voter_ids - holders.keys())
     enacted_id = poll.poll_id if poll is not None and change.kind == "enacted" else None
     return MinutesEntrySchema(
         kind=change.kind,
@@ -205,7 +208,13 @@ def _serialize_change(
         title=None if poll is None else poll.proposal.fields["title"],
         wording=_serialize_wording(poll, renderer.get_name) if poll is not None and change.is_decisive else None,
         tally=serialize_recorded_tally(change, renderer.get_name),
+        changes=()
+        if poll is None or change.amended is None
+        else compare_wording(poll.proposal.fields, change.amended.fields, renderer.get_name),
         voted=voted,
+        represented=tuple(
+            sorted(f"{renderer.get_name(giver)} ({renderer.get_name(holder)})" for giver, holder in holders.items())
+        ),
         absent=absent,
         voters_omitted=change.tally is not None and voted is None,
         standing=None if enacted_id is None else decisions.get_state(enacted_id),

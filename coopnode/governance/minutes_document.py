@@ -8,7 +8,7 @@ from html import escape
 from coopnode.common.i18n import format_datetime
 from coopnode.common.safe_text import sanitize_text
 from coopnode.governance.rpc_schemas import MinutesView
-from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema
+from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema, WordingChangeSchema
 
 PRINT_CSS = """
 body { font: 11pt/1.4 Georgia, serif; max-width: 42em; margin: 2em auto; padding: 0 1em; }
@@ -27,15 +27,21 @@ def describe_extent(result: MinutesView) -> str:
 
 
 def list_wording_lines(entry: MinutesEntrySchema) -> list[str]:
-    """Return the wording that an entry decided, line by line."""
+    """Return the wording that an entry decided, or what an amendment changed, line by line."""
     if entry.wording is None:
-        return []
+        return [line for change in entry.changes for line in list_change_lines(change)]
     lines = entry.wording.text.splitlines()
     if entry.wording.effect.kind != "resolve":
         lines.append(f"If passed, it {entry.wording.effect.text}.")
     if entry.wording.options:
         lines.append(f"Options: {', '.join(entry.wording.options)}.")
     return lines
+
+
+def list_change_lines(change: WordingChangeSchema) -> list[str]:
+    """Return one part of an amendment in the style of a diff."""
+    removed, added = change.before.splitlines(), change.after.splitlines()
+    return [f"{change.part}:", *(f"- {line}" for line in removed), *(f"+ {line}" for line in added)]
 
 
 def format_title(block: MinutesBlockSchema) -> str:
@@ -51,7 +57,7 @@ def format_signers(block: MinutesBlockSchema) -> str:
 
 def iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
     """Yield the notes below an entry, each with the block that it refers to, if any."""
-    for names, title in ((entry.voted, "Voted"), (entry.absent, "Did not vote")):
+    for names, title in ((entry.voted, "Voted"), (entry.represented, "Voted by proxy"), (entry.absent, "Did not vote")):
         if names:
             yield f"{title}: {', '.join(names)}.", None
     for later in entry.superseded_by:

@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.protocol.catalog.office_records import OfficeTerm
-from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.governance.state import PollOutcome
 from coopnode.protocol.governance.statements import SignedStatement
@@ -27,6 +27,9 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
         elif effect["kind"] == "recall" and effect["office"] == office:
             ended = [(start_ms, min(end_ms, outcome.time_ms)) for start_ms, end_ms in terms_by_member[effect["member"]]]
             terms_by_member[effect["member"]] = ended
+    for member_id, terms in terms_by_member.items():
+        for resigned_ms in membership.roster.resignations.get((member_id, office), ()):
+            terms[:] = [(start_ms, min(end_ms, resigned_ms) if start_ms <= resigned_ms else end_ms) for start_ms, end_ms in terms]
     for member_id, until_ms in membership.roster.offices.get(office, ()):
         terms_by_member[member_id] = terms_by_member[member_id] or [(0, until_ms)]
     holders = dict(membership.roster.offices.get(office, ()))
@@ -48,7 +51,7 @@ def list_passed_proposals(tx: Transaction, membership: CoopMembership) -> Sequen
     """Return all passed proposals with their outcomes, in block order."""
     passed = [candidate for candidate in membership.roster.outcomes.values() if candidate.result is PollResult.PASSED]
     return [
-        (statements.decode_statement(data), outcome)
+        (proposal, outcome)
         for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.poll_id))
-        for data in tx.poll_archive.list_statements(outcome.poll_id, statements.PROPOSAL)
+        for proposal in load_final_proposals(tx, outcome)
     ]

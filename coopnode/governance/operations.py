@@ -10,6 +10,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import audit, ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
+from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.rpc_schemas import (
     BallotStatus,
     CastBallot,
@@ -54,7 +55,10 @@ def second_proposal(tx: Transaction, context: NodeContext, request: SecondPropos
     statement = find_proposal(tx, context, request.proposal)
     if statement.member_id == context.member_id:
         raise NodeError("You cannot second your own proposal.")
-    if GovernanceView(tx, context).get_state(statement.statement_id) != "proposed":
+    stage = GovernanceView(tx, context).get_state(statement.statement_id)
+    if stage == "withdrawn":
+        raise NodeError("This proposal has been withdrawn.")
+    if stage != "proposed":
         raise NodeError("Voting on this proposal has already started. Use `coopnode vote cast`.")
     post_commit = service.second_proposal(tx, context, statement.statement_id)
     post_commit.merge(context.process_pending(tx))
@@ -66,11 +70,16 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> t
     statement = find_proposal(tx, context, request.proposal)
     poll = context.require_membership().roster.polls.get(statement.statement_id)
     if poll is None:
-        if GovernanceView(tx, context).get_state(statement.statement_id) == "proposed":
+        stage = GovernanceView(tx, context).get_state(statement.statement_id)
+        if stage == "withdrawn":
+            raise NodeError("This proposal has been withdrawn.")
+        if stage == "proposed":
             raise NodeError("Voting has not started yet. Run `coopnode vote show` to see why.")
         raise NodeError("Voting has ended. Run `coopnode vote show` to see the result.")
     fields, choice = GovernanceView(tx, context).get_fields(poll.proposal), request.choice
-    if isinstance(choice, str):
+    if isinstance(choice, str) and poll.effect["kind"] == "elect":
+        choice = parsing.parse_election_choice(choice, fields["method"], fields["options"])
+    elif isinstance(choice, str):
         choice = parsing.parse_choice(choice, fields["method"], fields["options"], fields["effect"].get("name", ""))
     _ballot, post_commit = service.cast_ballot(tx, context, poll, choice, request.reason)
     proposal = serialize_proposal(tx, context, statement)
@@ -132,6 +141,7 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
         own_ballot=ballot_status.get_ballot_status(tx, context, poll_id),
         can_appeal=poll_id in proposal_builder.list_own_expulsions(context),
         last_count=last_count,
+        procedure=serialize_procedure(tx, context, governance, proposal),
     )
 
 

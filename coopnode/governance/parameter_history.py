@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance import labels
+from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.governance.schemas import PolicyHistoryEntrySchema
-from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.storage import Transaction
@@ -27,8 +28,8 @@ def get_parameter_history(
         if candidate.result is PollResult.PASSED and candidate.decision == decision
     ]
     for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.time_ms)):
-        for data in tx.poll_archive.list_statements(outcome.poll_id, statements.PROPOSAL):
-            effect = statements.decode_statement(data).fields["effect"]
+        for proposal in load_final_proposals(tx, outcome):
+            effect = proposal.fields["effect"]
             if effect["kind"] in ("set_parameter", "set_by_median") and effect["name"] == name:
                 value = effect["value"] if effect["kind"] == "set_parameter" else outcome.chosen[0]
                 history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))

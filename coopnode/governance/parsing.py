@@ -137,6 +137,22 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
     return chosen if method == "ranked" else sorted(chosen)
 
 
+def parse_election_choice(text: str, method: str, candidates: Sequence[str]) -> BallotChoice:
+    """Parse a ballot for an election. "no" or "none" is a vote against everybody, and can also end a ranking."""
+    match = re.fullmatch(r"(?:(.+)[>,;])?\s*(?:no|none)", text.strip(), re.IGNORECASE)
+    if match is None or (match[1] and method != "ranked"):
+        return parse_choice(text, method, candidates)
+    chosen = parse_choice(match[1], method, candidates) if match[1] else []
+    return reject_other_candidates(chosen if isinstance(chosen, list) else [], method, len(candidates))
+
+
+def reject_other_candidates(choice: list[int], method: str, candidate_count: int) -> list[int]:
+    """Return an election ballot that is against every candidate whom `choice`, which can be empty, does not support."""
+    if method == "ranked":
+        return [*choice, candidate_count] if len(choice) < candidate_count else choice
+    return choice if choice or method == "approval" else [0] * candidate_count
+
+
 def normalize_option(text: str) -> str:
     """Return an option's text without differences in case, spacing, Unicode form and invisible characters."""
     visible = "".join(char for char in unicodedata.normalize("NFKC", text) if unicodedata.category(char) != "Cf")

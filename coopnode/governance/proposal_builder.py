@@ -17,6 +17,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.governance import parsing, proposal_checks
+from coopnode.governance.procedure import schedule
 from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianEffect, ProposalEffect
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
@@ -87,6 +88,11 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         method = effects.MEDIAN if isinstance(request.effect, MedianEffect) else "approval" if options else "yes_no"
     if method not in (effects.MOTION, effects.MEDIAN):
         proposal_checks.check_options(method, request.options)
+    window_ms = request.window_ms
+    if request.closes and window_ms is not None:
+        raise InvalidInputError("Enter either a voting period or a closing time, not both.")
+    if request.closes and not schedule.is_date(request.closes):
+        window_ms = parsing.parse_duration(request.closes)
     return ProposalDraft(
         title=request.title,
         text=request.text,
@@ -94,10 +100,40 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         method=method,
         options=options,
         seats=seats or 1,
-        window_ms=request.window_ms,
+        window_ms=window_ms,
+        dates=_parse_dates(request, context.env.now_ms()),
         is_hidden=request.hidden,
         review_ms=request.review_ms,
     )
+
+
+def _parse_dates(request: CreateProposal, now_ms: int) -> dict[str, Any]:
+    """Return the proposal fields for the requested dates. A zone that either date names also applies to the other."""
+    dates: dict[str, Any] = {}
+    zone = request.time_zone
+    texts = {"opens_ms": request.opens, "closes_ms": request.closes}
+    for name in sorted(texts, key=lambda name: -len(texts[name])):  # The one with a zone first.
+        if schedule.is_date(texts[name]):
+            dates[name], zone = schedule.parse_moment(texts[name], zone)
+    if request.opens and "opens_ms" not in dates:
+        dates["opens_ms"] = now_ms + parsing.parse_duration(request.opens)
+    if zone:
+        schedule.require_zone(zone)
+        dates["time_zone"] = zone
+    return dates
+
+
+def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes | None:
+    """Return the current member whose name or ID is the recipient of an expense. Raises InvalidInputError if several."""
+    catalog, query = CatalogReader(tx, context), parsing.normalize_option(recipient)
+    matches = [
+        member_id
+        for member_id in context.require_membership().roster.current
+        if query in (parsing.normalize_option(catalog.get_member_name(member_id)), member_id.hex())
+    ]
+    if len(matches) > 1:
+        raise InvalidInputError("Several members are named '{name}'. Specify the payee.", name=recipient)
+    return next(iter(matches), None)
 
 
 def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> dict[str, Any]:
@@ -108,8 +144,12 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             effect["member"], effect["statement"] = _resolve_key_claim(context, effect["statement"])
         elif "member" in effect:
             effect["member"] = resolve_member(tx, context, effect["member"])
+        if "payee" in effect:
+            effect["payee"] = resolve_member(tx, context, effect["payee"])
+        elif effect["kind"] == "spend" and (payee_id := _find_payee(tx, context, effect["to"])):
+            effect["payee"] = payee_id
         if "candidates" in effect:
-            effect["candidates"] = [_resolve_candidate(tx, context, candidate) for candidate in effect["candidates"]]
+            effect["candidates"] = [resolve_candidate(tx, context, candidate) for candidate in effect["candidates"]]
         if effect["kind"] == "admit":
             effect["application"] = _resolve_application(tx, effect["application"])
         if effect["kind"] == "appeal":
@@ -118,7 +158,7 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             effect["name"] = resolve_parameter_name(context, effect["name"])
             proposal_checks.check_parameter_name(context.require_membership().roster, effect["name"])
         if effect["kind"] == "set_parameter" and isinstance(effect["value"], str):
-            effect["value"] = _parse_parameter_value(effect["name"], effect["value"])
+            effect["value"] = parse_parameter_value(effect["name"], effect["value"])
         if effect["kind"] == "recall" and "office" not in effect:
             effect["office"] = _find_sole_office(context, effect["member"])
         if effect["kind"] == "set_rule" and isinstance(effect["rule"], dict):
@@ -211,14 +251,15 @@ def resolve_parameter_name(context: NodeContext, text: str) -> str:
     return text
 
 
-def _parse_parameter_value(name: str, text: str) -> int | str:
+def parse_parameter_value(name: str, text: str) -> int | str:
+    """Parse user input for a policy parameter. Raises InvalidInputError."""
     parameter = PARAMETERS.get(name)
     if name.startswith(CRITERION_PREFIX) or (parameter is not None and parameter.choices):
         return text
     return parsing.parse_policy_value(name, text)
 
 
-def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes:
+def resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Return a candidate's ID. Raises InvalidInputError if they are not eligible."""
     member_id = resolve_member(tx, context, text)
     if not context.require_membership().roster.is_active(member_id):

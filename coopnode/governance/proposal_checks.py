@@ -1,7 +1,7 @@
 """Checks of a proposer's input that go beyond the protocol's rules.
 
-The protocol stores any parameter name, accepts any option text and clamps the voting period. A proposal cannot be
-edited, so input that would not do what the proposer meant is rejected before it is published. Every check raises
+The protocol stores any parameter name, accepts any option text and clamps the voting period. Members vote on what is
+published, so input that would not do what the proposer meant is rejected before it is published. Every check raises
 InvalidInputError.
 """
 
@@ -14,6 +14,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.governance import labels, parsing
+from coopnode.governance.procedure.schedule import format_moment
 from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.governance import effects, member_effects, parameters
 from coopnode.protocol.governance.charter import RULE_BOUNDS, SECOND_MS
@@ -85,6 +86,36 @@ def check_schedule(poll: PollState, window_ms: int | None, review_ms: int) -> No
         raise InvalidInputError(
             "The review would be due before voting closes on {time:datetime}. Choose a later one.",
             time=poll.closes_at_ms,
+        )
+
+
+def check_dates(poll: PollState, now_ms: int) -> None:
+    """Reject dates for opening and closing that the poll would not get."""
+    fields, zone = poll.proposal.fields, poll.proposal.fields.get("time_zone")
+
+    def format_bounds(requested_ms: int, earliest_ms: int, latest_ms: int) -> dict[str, Any]:
+        # Times are shown to the minute, so round up to one that is accepted.
+        times = {"requested": requested_ms, "earliest": -(-earliest_ms // 60_000) * 60_000, "latest": latest_ms}
+        return {name: format_moment(time_ms, zone) for name, time_ms in times.items()}
+
+    if fields.get("opens_ms", poll.opens_at_ms) != poll.opens_at_ms:
+        if poll.effect["kind"] == "appeal":
+            raise InvalidInputError("An appeal cannot be postponed. Leave out the opening time.")
+        earliest_ms = now_ms + poll.rule.notice_ms
+        raise InvalidInputError(
+            "Voting cannot open on {requested}: the charter requires {notice} for discussion. Choose a time from "
+            "{earliest} to {latest}.",
+            notice=labels.format_duration(poll.rule.notice_ms),
+            **format_bounds(fields["opens_ms"], earliest_ms, earliest_ms + RULE_BOUNDS["notice_ms"][1]),
+        )
+    if fields.get("closes_ms", poll.closes_at_ms) != poll.closes_at_ms:
+        opens_ms = poll.opens_at_ms
+        raise InvalidInputError(
+            "Voting cannot close on {requested}: it opens on {opens} and the charter requires at least {window} to "
+            "vote. Choose a time from {earliest} to {latest}.",
+            opens=format_moment(opens_ms, zone),
+            window=labels.format_duration(poll.rule.window_ms),
+            **format_bounds(fields["closes_ms"], opens_ms + poll.rule.window_ms, opens_ms + RULE_BOUNDS["window_ms"][1]),
         )
 
 

@@ -6,13 +6,16 @@ proposals from software that does not apply `proposal_checks`.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from typing import Any
 
 from coopnode.common.i18n import _
 from coopnode.governance import labels
+from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import VotingRuleSchema
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
+from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 
 
@@ -44,6 +47,23 @@ def iter_warnings(
                 id=other.statement_id.hex()[:8],
                 effect=labels.serialize_effect(other.fields["effect"], get_name).text,
             )
+
+
+def iter_poll_warnings(poll: PollState, member_names: Mapping[bytes, str]) -> Iterator[str]:
+    """Yield warnings about dates that have moved, and about a member who seems to be a payee but is not recused."""
+    fields, effect = poll.proposal.fields, poll.effect
+    actual = {"opens_ms": poll.opens_at_ms, "closes_ms": poll.closes_at_ms}
+    if not poll.count_index and any(fields.get(name, time_ms) != time_ms for name, time_ms in actual.items()):
+        opens, closes = (format_moment(time_ms, fields.get("time_zone")) for time_ms in actual.values())
+        yield _(
+            "The requested dates have moved so that members get the charter's full notice and voting period: voting "
+            "runs from {opens} to {closes}.",
+            opens=opens,
+            closes=closes,
+        )
+    for member_id, name in member_names.items():
+        if member_id != effect.get("payee") and re.search(rf"(?<!\w){re.escape(name)}(?!\w)", effect["to"], re.I):
+            yield _("The recipient mentions {name}, who is not named as the payee and is not recused.", name=name)
 
 
 def _get_subject(effect: Mapping[str, Any]) -> Hashable:

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.schemas import (
     CharterRuleSchema,
     MinutesBlockSchema,
@@ -81,6 +82,8 @@ class SpendEffect(BaseEffect, frozen=True, tag="spend"):
     amount_minor: int
     currency: str
     to: str
+    payee: str | None = None
+    """The member who receives the money, who is recused. By default the member whom `to` names exactly, if any."""
 
 
 class AdmitEffect(BaseEffect, frozen=True, tag="admit"):
@@ -142,7 +145,7 @@ ProposalEffect = (
 # Proposals
 
 BallotStage = Literal[
-    "not_cast", "unconfirmed", "delivered", "counted", "counted_earlier", "counted_unknown", "not_counted"
+    "not_cast", "unconfirmed", "delivered", "counted", "counted_earlier", "counted_unknown", "counted_by_proxy", "not_counted"
 ]
 """`delivered` means that a quorum of tellers holds the ballot. If the voter changed their ballot, `counted_earlier`
 means that the change did not count, and `counted_unknown` that this node cannot tell whether it did."""
@@ -184,6 +187,7 @@ class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
     can_appeal: bool
     """Whether the proposal expels this member, has passed and is not yet in effect."""
     last_count: RecordedTally | None
+    procedure: ProposalProcedure
 
 
 class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
@@ -197,6 +201,12 @@ class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
     seats: int = 0
     window_ms: int | None = None
     """The voting period, from the rule's minimum (the default) to 90 days."""
+    opens: str = ""
+    """When voting opens: a date and time such as "2027-03-14 18:00", or a duration from now."""
+    closes: str = ""
+    """When voting closes: a date and time or, like `window_ms`, the voting period."""
+    time_zone: str = ""
+    """The zone of the dates, unless they name their own."""
     hidden: bool = False
     """Whether results stay hidden until the poll closes."""
     review_ms: int = 0

@@ -38,6 +38,7 @@ ProposalStateName = Literal[
     "rejected",
     "no_quorum",
     "void",
+    "withdrawn",
 ]
 DecisionState = Literal["enacted", "superseded", "expired"]
 MembershipStatusName = Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
@@ -132,6 +133,7 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     ]
     opens_ms: int | None
     closes_ms: int | None
+    time_zone: Annotated[str | None, describe_field("The IANA zone or UTC offset in which to show these two.")]
     enact_ms: int | None
     block: Annotated[int | None, describe_field("Number of the block that records the result.")]
     is_final: Annotated[bool, describe_field("Whether the result is finalized.")]
@@ -192,6 +194,14 @@ class ProposalWordingSchema(ApiResponse, frozen=True, kw_only=True):
     options: tuple[str, ...]
 
 
+class WordingChangeSchema(ApiResponse, frozen=True, kw_only=True):
+    """A part of a proposal that an amendment changes, such as its text."""
+
+    part: str
+    before: str
+    after: str
+
+
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     """One entry in the co-op's minutes, such as a decision or an admission."""
 
@@ -202,8 +212,10 @@ class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=T
     wording: Annotated[
         ProposalWordingSchema | None, describe_field("What was decided; set on the count that ends the voting.")
     ] = None
+    changes: Annotated[tuple[WordingChangeSchema, ...], describe_field("What an amendment changed.")] = ()
     tally: TallySchema | None = None
     voted: tuple[str, ...] | None = None
+    represented: Annotated[tuple[str, ...], describe_field("Who voted by proxy, each with its holder.")] = ()
     absent: tuple[str, ...] | None = None
     voters_omitted: Annotated[
         bool, describe_field("Whether `voted` and `absent` are left out of this listing. The single block has them.")

@@ -35,6 +35,8 @@ class ProposalDraft:
     seats: int = 1
     window_ms: int | None = None
     """Voting period; None for the charter's."""
+    dates: dict[str, Any] = field(default_factory=dict)
+    """Those of the proposal fields `opens_ms`, `closes_ms` and `time_zone` that are set."""
     is_hidden: bool = False
     """Whether results stay hidden until the poll closes."""
     review_ms: int = 0
@@ -59,6 +61,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
             "hidden": draft.is_hidden,
             "review_ms": draft.review_ms,
             "effect": draft.effect,
+            **draft.dates,
         },
     )
     proposal = statements.decode_statement(item.data)
@@ -69,6 +72,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
         raise InvalidInputError(
             "This proposal cannot be put to a vote: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
+    proposal_checks.check_dates(poll, now_ms)
     proposal_checks.check_schedule(poll, draft.window_ms, draft.review_ms)
     return proposal, PostCommit(own_items=[item])
 
@@ -107,6 +111,8 @@ def cast_ballot(
     if now_ms >= poll.closes_at_ms:
         raise NodeError("This poll is closed and being counted. Run `coopnode vote show` for the result.")
     if context.member_id not in poll.electorate:
+        if context.member_id == poll.interested_id:
+            raise NodeError("You are recused from this vote because you are its subject or payee. You can comment.")
         require_voting_rights(context)
         raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")
     if isinstance(choice, int) and not poll.low <= choice <= poll.high:

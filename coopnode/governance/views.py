@@ -15,7 +15,9 @@ from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
+from coopnode.core.ingest.statement_rules import list_withdrawals
 from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings
+from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.governance.schemas import (
     BallotSchema,
     CharterRuleSchema,
@@ -81,9 +83,7 @@ class GovernanceView:
         ]
         active = [item.proposal for item in self._state.polls.values()]
         ended = [
-            statements.decode_statement(data)
-            for poll_id in self._state.outcomes
-            for data in self._tx.poll_archive.list_statements(poll_id, statements.PROPOSAL)
+            proposal for outcome in self._state.outcomes.values() for proposal in load_final_proposals(self._tx, outcome)
         ]
         # Deduplicate: the state may be one block ahead of this snapshot, so a new poll can also appear as pending.
         return list({item.statement_id: item for item in (*pending, *active, *ended)}.values())
@@ -118,6 +118,7 @@ class GovernanceView:
             state=self.get_state(poll_id),
             opens_ms=None if poll is None else poll.opens_at_ms,
             closes_ms=None if poll is None else poll.closes_at_ms,
+            time_zone=fields.get("time_zone"),
             enact_ms=None if poll is None else poll.enact_at_ms,
             block=None if outcome is None else outcome.slot,
             is_final=outcome is not None,
@@ -166,7 +167,7 @@ class GovernanceView:
             return outcome.result.value
         poll = self._state.polls.get(poll_id)
         if poll is None:
-            return "proposed"
+            return "withdrawn" if poll_id in self._withdrawn_ids else "proposed"
         if poll.enact_at_ms is not None:
             return "passed"
         if self._now_ms < poll.opens_at_ms:
@@ -262,6 +263,16 @@ class GovernanceView:
             return poll_id in self.chain.public_polls
         return visibility.allows_publicity(replayed, proposal)
 
+    @cached_property
+    def _withdrawn_ids(self) -> frozenset[bytes]:
+        """The proposals that their authors withdrew before a poll was opened."""
+        return frozenset(
+            proposal_id
+            for proposal_id, author_id in list_withdrawals(self._tx)
+            if (item := self._tx.gossip_items.get_by_id(proposal_id))
+            and statements.decode_statement(item.data).member_id == author_id
+        )
+
     def _serialize_parameter(self, name: str) -> PolicyParameterSchema:
         parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)
         value = parameters.PARAMETERS[name].default if current is None else current.value
@@ -288,17 +299,26 @@ class GovernanceView:
     def _serialize_rule(self, proposal: SignedStatement, poll: PollState | None) -> VotingRuleSchema | None:
         """Return a proposal's decision rule; for a pending proposal, the one that would apply now."""
         if poll is not None:
-            return labels.serialize_poll_rule(poll.rule, proposal.fields, len(poll.voters))
+            fields = proposal.fields
+            if "closes_ms" in fields:
+                fields = {**fields, "window_ms": fields["closes_ms"] - poll.opens_at_ms}
+            return labels.serialize_poll_rule(poll.rule, fields, len(poll.voters))
         decision = self._get_decision_class(proposal, None, self._state.outcomes.get(proposal.statement_id))
         if decision is None or proposal.statement_id in self._state.outcomes:
             return None
         return labels.serialize_poll_rule(self._state.charter[decision], proposal.fields, len(self._state.active))
 
     def _list_warnings(self, proposal: SignedStatement, rule: VotingRuleSchema | None) -> tuple[str, ...]:
-        if proposal.statement_id in self._state.outcomes:
+        ended_ids = self._withdrawn_ids.union(self._state.outcomes)
+        if proposal.statement_id in ended_ids:
             return ()
-        unfinished = (other for other in self.list_proposals() if other.statement_id not in self._state.outcomes)
-        return tuple(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
+        unfinished = (other for other in self.list_proposals() if other.statement_id not in ended_ids)
+        warnings = list(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
+        if poll := self._state.polls.get(proposal.statement_id):
+            suspects = poll.voters if poll.effect["kind"] == "spend" else ()
+            names = {member_id: self.get_member_name(member_id) for member_id in suspects}
+            warnings += proposal_warnings.iter_poll_warnings(poll, names)
+        return tuple(warnings)
 
     def _get_decision_class(
         self, proposal: SignedStatement, poll: PollState | None, outcome: PollOutcome | None
@@ -322,7 +342,8 @@ class GovernanceView:
     def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
         """Return this node's own tally of an undecided poll, or only the turnout while the result is hidden."""
         if poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms:
-            voted = len(self._get_voters(poll) & poll.electorate)
+            voters = self._get_voters(poll) & poll.electorate
+            voted = len(voters) + len(poll.get_represented(voters))
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
             return TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
         tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)

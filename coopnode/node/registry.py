@@ -18,6 +18,7 @@ from coopnode.governance import brands, guide_pages
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members import operations as member_operations
+from coopnode.governance.procedure import operations as procedure_operations
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory import reorder
 from coopnode.inventory.exporters import operations as export_operations
@@ -62,6 +63,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *keys.OPERATIONS,
         *member_operations.OPERATIONS,
         *governance_operations.OPERATIONS,
+        *procedure_operations.OPERATIONS,
         *export_operations.OPERATIONS,
         *feed_operations.OPERATIONS,
         *import_operations.OPERATIONS,

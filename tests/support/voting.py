@@ -6,6 +6,7 @@ from collections import Counter
 from itertools import combinations
 from typing import Any
 
+from coopnode.governance.procedure.rpc_schemas import AnswerNomination
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.actions.membership_changes import is_equivocation
@@ -26,14 +27,23 @@ def advance_time(net: InMemoryCoop, seconds: int = 7) -> None:
         net.run_checks()
 
 
-def open_poll(net: InMemoryCoop, by: str = "anna", /, **fields: Any) -> str:
-    """Submit a proposal, wait until its poll opens and return the poll ID."""
+def open_poll(net: InMemoryCoop, by: str = "anna", /, *, is_accepted: bool = True, **fields: Any) -> str:
+    """Submit a proposal, wait until its poll opens and return the poll ID. By default, all candidates accept."""
     proposal = net.run_operation(
         by, rpc(CreateProposal), **{"title": "Open on Mondays?", "window_ms": WINDOW_MS, **fields}
     )
     advance_time(net, 1)
     poll: str = proposal["id"]
+    if is_accepted and proposal["effect"]["kind"] == "elect":
+        accept_nominations(net, poll)
     return poll
+
+
+def accept_nominations(net: InMemoryCoop, poll: str) -> None:
+    """Let every candidate whose node is online accept their nomination."""
+    for name in net.get_online_names():
+        if net.run_operation(name, rpc(GetProposal), proposal=poll)["procedure"]["can_accept"]:
+            net.run_operation(name, rpc(AnswerNomination), proposal=poll, accept=True)
 
 
 def cast_ballots(net: InMemoryCoop, poll: str, /, **choices: Any) -> None:

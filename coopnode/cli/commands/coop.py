@@ -6,6 +6,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands import members, successor
+from coopnode.cli.commands.vote_procedure import resign
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, GetCoop, JoinCoop
 
@@ -131,5 +132,6 @@ for command in (
     members.reactivate_membership,
     members.reconvene,
     successor.successor,
+    resign,
 ):
     coop.add_command(command)

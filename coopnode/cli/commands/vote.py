@@ -12,10 +12,13 @@ from coopnode.cli import output
 from coopnode.cli.commands.vote_output import (
     SHORT_ID_LENGTH,
     describe_stage,
+    format_deadline,
     print_effect,
+    print_procedure,
     print_poll_status,
     print_warnings,
 )
+from coopnode.cli.commands.vote_procedure import VOTE_COMMANDS
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.rpc_schemas import (
@@ -44,6 +47,7 @@ STATE_LABELS = {
     "rejected": "not passed",
     "no_quorum": "no quorum",
     "void": "void",
+    "withdrawn": "withdrawn",
 }
 
 
@@ -53,7 +57,8 @@ def vote() -> None:
     """Propose, discuss and vote on decisions."""
 
 
-vote.add_command(propose)
+for command in (propose, *VOTE_COMMANDS):
+    vote.add_command(command)
 
 
 @vote.command("list")
@@ -99,7 +104,7 @@ def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...
         entry.id[:SHORT_ID_LENGTH],
         entry.title,
         _format_state(entry),
-        output.format_time(until) if until else "",
+        format_deadline(entry, until) if until else "",
         voted,
     )
 
@@ -150,7 +155,8 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
     print_poll_status(result)
     if not result.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
         output.print_findings(liveness.findings)
-    for number, option in enumerate(result.options, 1):
+    print_procedure(result)
+    for number, option in enumerate(() if result.procedure.candidates else result.options, 1):
         output.print_line(f"  {number}  {option}")
     output.print_line(result.own_ballot.text)
     if result.can_appeal:
@@ -193,6 +199,7 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
     "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
     "coopnode vote cast 81b6e2d4 1.5%",
     "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
+    "coopnode vote cast c07d15aa 'Anna > no'",
     "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",
 )
 @pass_state
@@ -200,8 +207,10 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
-    its points. All members see your ballot; the public sees only totals, unless the charter chooses full publicity.
-    The command waits a few seconds for the tellers to confirm yours.
+    its points. In an election, no is a vote against all candidates, and can also end a ranking.
+
+    All members see your ballot; the public sees only totals, unless the charter chooses full publicity. The command
+    waits a few seconds for the tellers to confirm yours.
     """
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
@@ -216,7 +225,7 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     )
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
-    output.print_line(f"The poll is open until {output.format_time(result.closes_ms or 0)}. {result.tally.turnout}.")
+    output.print_line(f"The poll is open until {format_deadline(result, result.closes_ms)}. {result.tally.turnout}.")
     print_warnings(state, result)
 
 
@@ -277,7 +286,7 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
     elif awaiting:
         for entry in awaiting:
             output.print_line(
-                f"'{entry.title}' is awaiting your ballot until {output.format_time(entry.closes_ms or 0)}:"
+                f"'{entry.title}' is awaiting your ballot until {format_deadline(entry, entry.closes_ms)}:"
             )
             output.print_line(f"  coopnode vote cast {entry.id[:SHORT_ID_LENGTH]} ...")
     elif sys.stdout.isatty():

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import time
+
 from coopnode.cli import output
 from coopnode.cli.context import CliContext
 from coopnode.governance.rpc_schemas import ProposalView
+from coopnode.governance.schemas import ProposalSchema
 from coopnode.treasury.rpc_schemas import GetSpendingCover, SpendingCover
 
 SHORT_ID_LENGTH = 8
@@ -13,6 +16,36 @@ HIDDEN_RESULTS_NOTE = (
     "Results are hidden in commands, web pages and the API until the poll closes. The ballots are still "
     "stored on every member's node, so anyone can count them in their own database."
 )
+
+
+def format_deadline(proposal: ProposalSchema, time_ms: int | None) -> str:
+    """Format one of a proposal's dates with its zone: the proposal's own or else this machine's."""
+    from coopnode.governance.procedure import schedule
+
+    if proposal.time_zone:
+        return schedule.format_moment(time_ms or 0, proposal.time_zone)
+    return f"{output.format_time(time_ms or 0)} {time.localtime((time_ms or 0) // 1_000).tm_zone}"
+
+
+def print_procedure(proposal: ProposalView) -> None:
+    """Print who is recused, the amendments, and the candidates with their answers."""
+    from coopnode.governance.minutes_document import list_change_lines
+
+    procedure, short_id = proposal.procedure, proposal.id[:SHORT_ID_LENGTH]
+    for note in procedure.notes:
+        output.print_line(note)
+    amendments = [(f"Block {adopted.block}: {adopted.text}", adopted.changes) for adopted in procedure.adopted]
+    for pending in procedure.pending:
+        command = f" To support it: coopnode vote endorse {pending.id[:SHORT_ID_LENGTH]}" if pending.can_endorse else ""
+        amendments.append((f"Amendment moved by {pending.author_name}. {pending.support}{command}", pending.changes))
+    for heading, changes in amendments:
+        output.print_line(heading)
+        for line in (line for change in changes for line in list_change_lines(change)):
+            output.print_line(f"  {line}")
+    for number, candidate in enumerate(procedure.candidates, 1):
+        output.print_line(f"  {number}  {candidate.name} ({candidate.status_text})")
+    if procedure.can_accept:
+        output.print_line(f"You are nominated: coopnode vote accept {short_id}, or coopnode vote decline {short_id}")
 
 
 def print_effect(proposal: ProposalView) -> None:
@@ -67,15 +100,15 @@ def describe_stage(proposal: ProposalView) -> str:
             return f"The poll opens when {condition}: coopnode vote second {short_id}"
         case "notice":
             return (
-                f"Voting begins on {output.format_time(proposal.opens_ms or 0)} and ends on "
-                f"{output.format_time(proposal.closes_ms or 0)}."
+                f"Voting begins on {format_deadline(proposal, proposal.opens_ms)} and ends on "
+                f"{format_deadline(proposal, proposal.closes_ms)}."
             )
         case "open":
-            return f"Open until {output.format_time(proposal.closes_ms or 0)}."
+            return f"Open until {format_deadline(proposal, proposal.closes_ms)}."
         case "counting":
-            return f"Closed since {output.format_time(proposal.closes_ms or 0)}; the tellers are counting."
+            return f"Closed since {format_deadline(proposal, proposal.closes_ms)}; the tellers are counting."
         case "passed":
-            return f"Passed; takes effect on {output.format_time(proposal.enact_ms or 0)}."
+            return f"Passed; takes effect on {format_deadline(proposal, proposal.enact_ms)}."
         case "enacted" if proposal.superseded_by:
             return f"Passed; took effect in block {proposal.block}. Partly superseded by:"
         case "superseded":
@@ -89,6 +122,8 @@ def describe_stage(proposal: ProposalView) -> str:
             return f"Passed; in effect since block {proposal.block}."
         case "rejected":
             return f"Not passed (block {proposal.block})."
+        case "withdrawn":
+            return "Withdrawn by the proposer before voting opened."
         case "no_quorum":
             return f"Not passed: the quorum was missed twice (block {proposal.block})."
         case _:

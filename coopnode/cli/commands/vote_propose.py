@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands.vote_output import print_effect, print_poll_status, print_warnings
+from coopnode.cli.commands.vote_output import print_effect, print_poll_status, print_procedure, print_warnings
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
@@ -62,6 +62,7 @@ class EffectOptions:
     office: str | None
     spend: tuple[str, str] | None
     to: str | None
+    payee: str | None
     admit: str | None
     suspend: str | None
     for_: str | None
@@ -111,6 +112,7 @@ class ProposeCommand(click.Command):
 @click.option("--office", metavar="OFFICE", help="With --recall: the office, if the member holds several.")
 @click.option("--spend", nargs=2, metavar="AMOUNT CURRENCY", help="Spend co-op funds: 500.00 EUR.")
 @click.option("--to", metavar="RECIPIENT", help="With --spend: recipient or purpose.")
+@click.option("--payee", metavar="MEMBER", help="With --spend: the member who receives the money and is recused.")
 @click.option("--admit", metavar="NAME", help="Admit an applicant (`coopnode coop applications`).")
 @click.option("--suspend", metavar="MEMBER", help="Suspend a member's vote and listings.")
 @click.option("--for", "for_", metavar="TIME", help="With --suspend: duration, such as 30d.")
@@ -143,8 +145,18 @@ class ProposeCommand(click.Command):
 )
 @click.option("--seats", type=click.IntRange(1, 32), help="Number of winners.")
 @click.option(
-    "--closes", metavar="TIME", help="Voting period, from the rule's minimum (the default) to 90 days: 20s, 12h, 14d."
+    "--opens",
+    metavar="WHEN",
+    default="",
+    help="Start of voting: '2027-03-14 18:00 Europe/Berlin', or 10d from now. Default: after the discussion period.",
 )
+@click.option(
+    "--closes",
+    metavar="WHEN",
+    default="",
+    help="End of voting: a date as for --opens, or the voting period, such as 14d. Default: the rule's minimum.",
+)
+@click.option("--zone", default="", help="Time zone for entering and showing the dates, such as Europe/Berlin.")
 @click.option("--hidden", is_flag=True, help="Hide results until the poll closes.")
 @click.option("--review", metavar="TIME", help="Time until the decision should be reviewed, such as 1y.")
 @json_option
@@ -165,7 +177,9 @@ def propose(
     options: tuple[str, ...],
     method: str | None,
     seats: int | None,
-    closes: str | None,
+    opens: str,
+    closes: str,
+    zone: str,
     hidden: bool,
     review: str | None,
     as_json: bool,
@@ -186,7 +200,9 @@ def propose(
         method=method or "",
         options=options,
         seats=seats or 0,
-        window_ms=None if closes is None else governance_parsing.parse_duration(closes),
+        opens=opens,
+        closes=closes,
+        time_zone=zone,
         hidden=hidden,
         review_ms=0 if review is None else int(time.time() * 1000) + governance_parsing.parse_duration(review),
     )
@@ -202,6 +218,7 @@ def propose(
             "message: visit or call the member and have them read the fingerprint to you."
         )
     print_poll_status(result)
+    print_procedure(result)
     print_warnings(state, result)
     output.print_line("Proposal ID:")
     output.print_line(result.id)
@@ -223,7 +240,7 @@ def _build_effect(options: EffectOptions) -> ProposalEffect:
 DEPENDENT_OPTIONS = {
     "elect": ("candidates", "term"),
     "recall": ("office",),
-    "spend": ("to",),
+    "spend": ("to", "payee"),
     "suspend": ("for_",),
     "rule": ("notice", "window", "quorum", "threshold", "timelock"),
 }
@@ -246,7 +263,7 @@ def _iter_effects(options: EffectOptions) -> Iterable[ProposalEffect]:
     if options.recall is not None:
         yield RecallEffect(options.recall, options.office or None)
     if options.spend is not None:
-        yield _build_spend_effect(options.spend, options.to)
+        yield _build_spend_effect(options.spend, options.to or options.payee, options.payee)
     if options.admit is not None:
         yield AdmitEffect(options.admit)
     if options.suspend is not None:
@@ -265,7 +282,7 @@ def _iter_effects(options: EffectOptions) -> Iterable[ProposalEffect]:
         yield RuleEffect(options.rule, _parse_rule_changes(options))
 
 
-def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> SpendEffect:
+def _build_spend_effect(money: tuple[str, str], recipient: str | None, payee: str | None) -> SpendEffect:
     from coopnode.common.errors import ParseError
     from coopnode.common.money import parse_price
 
@@ -280,7 +297,7 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> SpendE
         amount_minor = parse_price(amount, currency.upper())
     except ParseError as error:
         raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
-    return SpendEffect(amount_minor, currency.upper(), recipient)
+    return SpendEffect(amount_minor, currency.upper(), recipient, payee)
 
 
 def _parse_rule_changes(options: EffectOptions) -> RuleChanges:

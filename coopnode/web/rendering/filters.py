@@ -22,6 +22,7 @@ from coopnode.common.money import format_amount, format_money
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
+from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import PolicyParameterSchema
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
@@ -379,6 +380,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "avatar_class": get_avatar_class,
     "date": format_date,
     "datetime": format_datetime,
+    "zoned_datetime": format_moment,
     "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,
     "decision_class": format_decision_class,

@@ -1,0 +1,1 @@
+"""Meeting procedure: withdrawal, amendments, dates, nominations, recusal, resignation and proxies."""

@@ -1,0 +1,250 @@
+"""Operations for meeting procedure. Each signs one statement, which takes effect when a block records it.
+
+The common mistakes get their own messages here. The protocol checks the rest when the statement is signed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError
+from coopnode.common.i18n import _
+from coopnode.common.money import parse_price
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.governance import parsing, proposal_builder, proposal_checks, service
+from coopnode.governance.operations import find_proposal, serialize_proposal
+from coopnode.governance.procedure import views
+from coopnode.governance.procedure.rpc_schemas import (
+    AmendProposal,
+    AnswerNomination,
+    EndorseAmendment,
+    GetProxies,
+    GiveProxy,
+    NominateCandidate,
+    ProxyOverview,
+    ResignationResult,
+    ResignOffice,
+    RevokeProxy,
+    WithdrawProposal,
+)
+from coopnode.governance.rpc_schemas import ProposalView
+from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance import effects, parameters, proxies, revisions, statements
+from coopnode.protocol.governance.charter import DAY_MS, RULE_FIELDS
+from coopnode.protocol.governance.polls import PollState
+from coopnode.storage import Transaction
+
+ProposalUpdate = tuple[ProposalView, PostCommit]
+AMENDABLE_VALUES: Mapping[str, tuple[str, ...]] = {
+    "set_parameter": ("value",),
+    "set_rule": ("notice", "window", "quorum", "threshold", "timelock"),
+    "elect": ("term",),
+    "spend": ("amount",),
+    "suspend": ("duration",),
+}
+"""Kind of effect -> the keys that `AmendProposal.values` can have."""
+
+
+def _publish(tx: Transaction, context: NodeContext, kind: str, **fields: Any) -> PostCommit:
+    post_commit = PostCommit(own_items=[context.sign_statement(tx, kind, fields)])
+    post_commit.merge(context.process_pending(tx))
+    return post_commit
+
+
+def _publish_about(tx: Transaction, context: NodeContext, kind: str, poll_id: bytes, **fields: Any) -> ProposalUpdate:
+    post_commit = _publish(tx, context, kind, proposal=poll_id, **fields)
+    return serialize_proposal(tx, context, GovernanceView(tx, context).require_proposal(poll_id)), post_commit
+
+
+def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> PollState:
+    """Return a poll in which voting has not started. Raises NodeError."""
+    poll_id = find_proposal(tx, context, proposal).statement_id
+    stage = GovernanceView(tx, context).get_state(poll_id)
+    if stage == "proposed":
+        raise NodeError("This is possible once the proposal is seconded and recorded, until voting opens.")
+    if stage == "withdrawn":
+        raise NodeError("This proposal has been withdrawn.")
+    if stage != "notice":
+        raise NodeError("This was only possible until voting opened. Submit a new proposal instead.")
+    return context.require_membership().roster.polls[poll_id]
+
+
+def withdraw_proposal(tx: Transaction, context: NodeContext, request: WithdrawProposal) -> ProposalUpdate:
+    """Withdraw this member's proposal."""
+    proposal = find_proposal(tx, context, request.proposal)
+    if proposal.member_id != context.member_id:
+        raise NodeError("Only the proposer can withdraw a proposal.")
+    is_pending = GovernanceView(tx, context).get_state(proposal.statement_id) == "proposed"
+    if not is_pending and not _require_notice(tx, context, request.proposal).is_controlled_by(context.member_id):
+        raise NodeError("A majority has amended this proposal, so it can no longer be withdrawn.")
+    return _publish_about(tx, context, statements.WITHDRAWAL, proposal.statement_id)
+
+
+# Amendments
+
+
+def amend_proposal(tx: Transaction, context: NodeContext, request: AmendProposal) -> ProposalUpdate:
+    """Move an amendment."""
+    poll = _require_notice(tx, context, request.proposal)
+    # An amendment does not repeat the nominees.
+    fields = revisions.revise_proposal(poll.proposal, poll.revisions.amendment).fields
+    current = {name: fields[name] for name in revisions.WORDING_FIELDS}
+    wording = current | {"effect": _amend_effect(current["effect"], request.values)}
+    proposal_checks.check_effect(context.require_membership().roster, wording["effect"])
+    if request.options is not None:
+        if poll.effect["kind"] == "elect" or not fields["options"]:
+            raise InvalidInputError("This proposal has no options to amend. In an election, nominate a candidate.")
+        proposal_checks.check_options(fields["method"], request.options)
+        wording["options"] = list(request.options)
+    wording |= {name: value for name in ("title", "text", "seats") if (value := getattr(request, name)) is not None}
+    if wording == current:
+        raise InvalidInputError("The amendment changes nothing. Enter the new wording.")
+    return _publish_about(tx, context, statements.AMENDMENT, poll.poll_id, base=poll.base_id, **wording)
+
+
+def _amend_effect(effect: Mapping[str, Any], values: Mapping[str, str]) -> dict[str, Any]:
+    amended = dict(effect)
+    for name, text in values.items():
+        if name not in AMENDABLE_VALUES.get(effect["kind"], ()):
+            raise InvalidInputError("This proposal has no '{name}' to amend.", name=name)
+        if name == "value":
+            amended["value"] = proposal_builder.parse_parameter_value(effect["name"], text)
+        elif name == "amount":
+            try:
+                amended["amount_minor"] = parse_price(text, effect["currency"])
+            except ParseError as error:
+                raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
+        elif name in ("term", "duration"):
+            amended["term_ms" if name == "term" else "for_ms"] = parsing.parse_duration(text)
+    if changes := parsing.parse_rule_changes(values):
+        amended["rule"] = [changes.get(name, old) for (name, _check), old in zip(RULE_FIELDS, effect["rule"], strict=True)]
+    return amended
+
+
+def endorse_amendment(tx: Transaction, context: NodeContext, request: EndorseAmendment) -> ProposalUpdate:
+    """Support a pending amendment."""
+    prefix, pending = request.amendment.strip().lower(), views.list_pending(tx, statements.AMENDMENT)
+    matches = [amendment for amendment in pending if prefix and amendment.statement_id.hex().startswith(prefix)]
+    if len(matches) != 1:
+        raise NotFoundError(
+            "'{text}' does not identify a pending amendment. It may have been adopted or replaced.", text=prefix
+        )
+    (amendment,) = matches
+    if amendment.member_id == context.member_id:
+        raise NodeError("You already support your own amendment.")
+    poll = _require_notice(tx, context, amendment.fields["proposal"].hex())
+    return _publish_about(
+        tx, context, statements.ENDORSEMENT, poll.poll_id, base=poll.base_id, amendment=amendment.statement_id
+    )
+
+
+# Elections and offices
+
+
+def nominate_candidate(tx: Transaction, context: NodeContext, request: NominateCandidate) -> ProposalUpdate:
+    """Add a candidate to an election."""
+    poll = _require_notice(tx, context, request.proposal)
+    candidate_id = proposal_builder.resolve_candidate(tx, context, request.candidate)
+    return _publish_about(tx, context, statements.NOMINATION, poll.poll_id, candidate=candidate_id)
+
+
+def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomination) -> ProposalUpdate:
+    """Accept or decline this member's nomination. A candidate whom the proposal names can answer before it is recorded."""
+    proposal = find_proposal(tx, context, request.proposal)
+    if context.member_id not in proposal.fields["effect"].get("candidates", ()):
+        raise NodeError("You are not a candidate in this vote.")
+    if GovernanceView(tx, context).get_state(proposal.statement_id) not in ("proposed", "notice", "open"):
+        raise NodeError("Voting has ended. If you were elected, you can resign.")
+    poll = context.require_membership().roster.polls.get(proposal.statement_id)
+    status = revisions.NOMINATED if poll is None else poll.revisions.get_status(context.member_id)
+    if status == revisions.DECLINED:
+        raise NodeError("You have declined this nomination, which is final.")
+    if status == revisions.ACCEPTED and request.accept:
+        return serialize_proposal(tx, context, proposal), PostCommit()
+    return _publish_about(tx, context, statements.CANDIDACY, proposal.statement_id, accept=request.accept)
+
+
+def list_own_offices(context: NodeContext) -> dict[str, int]:
+    """Return office -> end of term in ms for the elected offices that this member holds."""
+    state = context.require_membership().roster
+    holders = {office: effects.get_office_holders(state, office) for office in (*state.offices, effects.TELLERS_OFFICE)}
+    return {office: terms[context.member_id] for office, terms in holders.items() if context.member_id in terms}
+
+
+def resign_office(tx: Transaction, context: NodeContext, request: ResignOffice) -> tuple[ResignationResult, PostCommit]:
+    """Resign from an elected office."""
+    state, offices = context.require_membership().roster, list_own_offices(context)
+    if not offices:
+        raise NodeError("You hold no elected office. A teller by seniority has no seat to resign from.")
+    office = request.office or (next(iter(offices)) if len(offices) == 1 else "")
+    if office not in offices:
+        raise InvalidInputError("Name one of the offices that you hold: {offices}.", offices=", ".join(offices))
+    text = _("Your resignation ({office}) takes effect once it is recorded, usually within seconds.", office=office)
+    if office == effects.TELLERS_OFFICE and context.member_id in state.without_elected(context.member_id).tellers:
+        text += " " + _("Seats without an elected teller go by seniority, so your node still serves as a teller.")
+    post_commit = _publish(tx, context, statements.RESIGNATION, office=office, until_ms=offices[office])
+    return ResignationResult(office, text), post_commit
+
+
+# Proxies
+
+
+def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> tuple[ProxyOverview, PostCommit]:
+    """Give a proxy, replacing any earlier one."""
+    service.require_voting_rights(context)
+    state = replace(context.require_membership().roster, time_ms=context.env.now_ms())
+    holder_id = proposal_builder.resolve_member(tx, context, request.holder)
+    name = proposal_builder.get_display_name(tx, context, holder_id)
+    others = {giver: holder for giver, holder in proxies.get_valid_proxies(state).items() if giver != context.member_id}
+    limit = parameters.get_int_parameter(state.policy, "max_proxies")
+    if not limit:
+        raise NodeError("The co-op's charter does not allow proxies.")
+    if holder_id == context.member_id or not state.is_active(holder_id):
+        raise InvalidInputError("{name} cannot hold your proxy. Choose another member who can vote.", name=name)
+    if context.member_id in others.values():
+        raise NodeError("You hold another member's proxy, so you cannot give one: proxies cannot be passed on.")
+    if holder_id in others:
+        raise NodeError("{name} has given a proxy and so cannot hold one. Choose another member.", name=name)
+    if list(others.values()).count(holder_id) >= limit:
+        raise NodeError(
+            "{name} already holds as many proxies as the charter allows ({limit}). Choose another member.",
+            name=name,
+            limit=limit,
+        )
+    # The protocol allows one day more, in case clocks differ.
+    if not 0 < request.duration_ms <= proxies.MAX_PROXY_MS - DAY_MS:
+        raise InvalidInputError("A proxy can last for up to one year. Enter a duration such as 30d.")
+    post_commit = _publish(tx, context, statements.PROXY, holder=holder_id, until_ms=state.time_ms + request.duration_ms)
+    return views.serialize_proxies(tx, context), post_commit
+
+
+def revoke_proxy(tx: Transaction, context: NodeContext, request: RevokeProxy) -> tuple[ProxyOverview, PostCommit]:
+    """Revoke this member's proxy, even one that is not recorded yet."""
+    entry = context.require_membership().roster.proxies.get(context.member_id)
+    is_pending = any(item.member_id == context.member_id for item in views.list_pending(tx, statements.PROXY))
+    if not is_pending and (entry is None or entry.holder_id is None):
+        raise NodeError("You have not given a proxy.")
+    post_commit = _publish(tx, context, statements.PROXY, until_ms=0)
+    return views.serialize_proxies(tx, context), post_commit
+
+
+def get_proxies(tx: Transaction, context: NodeContext, request: GetProxies) -> ProxyOverview:
+    """Return the proxies that this member has given or holds."""
+    return views.serialize_proxies(tx, context)
+
+
+OPERATIONS = (
+    mutation(WithdrawProposal, withdraw_proposal),
+    mutation(AmendProposal, amend_proposal),
+    mutation(EndorseAmendment, endorse_amendment),
+    mutation(NominateCandidate, nominate_candidate),
+    mutation(AnswerNomination, answer_nomination),
+    mutation(ResignOffice, resign_office),
+    mutation(GiveProxy, give_proxy),
+    mutation(RevokeProxy, revoke_proxy),
+    query(GetProxies, get_proxies),
+)
