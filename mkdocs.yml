@@ -57,6 +57,7 @@ nav:
       - members/membership.md
       - members/voting.md
       - members/successor.md
+      - members/procedure.md
       - members/treasury.md
       - members/group-buys.md
   - Operators:

@@ -29,7 +29,10 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
             terms_by_member[effect["member"]] = ended
     for member_id, terms in terms_by_member.items():
         for resigned_ms in membership.roster.resignations.get((member_id, office), ()):
-            terms[:] = [(start_ms, min(end_ms, resigned_ms) if start_ms <= resigned_ms else end_ms) for start_ms, end_ms in terms]
+            terms[:] = [
+                (start_ms, min(end_ms, resigned_ms) if start_ms <= resigned_ms else end_ms)
+                for start_ms, end_ms in terms
+            ]
     for member_id, until_ms in membership.roster.offices.get(office, ()):
         terms_by_member[member_id] = terms_by_member[member_id] or [(0, until_ms)]
     holders = dict(membership.roster.offices.get(office, ()))

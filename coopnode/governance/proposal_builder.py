@@ -124,7 +124,7 @@ def _parse_dates(request: CreateProposal, now_ms: int) -> dict[str, Any]:
 
 
 def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes | None:
-    """Return the current member whose name or ID is the recipient of an expense. Raises InvalidInputError if several."""
+    """Return the current member whose name or ID is an expense's recipient. Raises InvalidInputError if several."""
     catalog, query = CatalogReader(tx, context), parsing.normalize_option(recipient)
     matches = [
         member_id

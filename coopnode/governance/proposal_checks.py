@@ -115,7 +115,9 @@ def check_dates(poll: PollState, now_ms: int) -> None:
             "vote. Choose a time from {earliest} to {latest}.",
             opens=format_moment(opens_ms, zone),
             window=labels.format_duration(poll.rule.window_ms),
-            **format_bounds(fields["closes_ms"], opens_ms + poll.rule.window_ms, opens_ms + RULE_BOUNDS["window_ms"][1]),
+            **format_bounds(
+                fields["closes_ms"], opens_ms + poll.rule.window_ms, opens_ms + RULE_BOUNDS["window_ms"][1]
+            ),
         )
 
 

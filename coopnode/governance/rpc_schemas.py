@@ -145,7 +145,14 @@ ProposalEffect = (
 # Proposals
 
 BallotStage = Literal[
-    "not_cast", "unconfirmed", "delivered", "counted", "counted_earlier", "counted_unknown", "counted_by_proxy", "not_counted"
+    "not_cast",
+    "unconfirmed",
+    "delivered",
+    "counted",
+    "counted_earlier",
+    "counted_unknown",
+    "counted_by_proxy",
+    "not_counted",
 ]
 """`delivered` means that a quorum of tellers holds the ballot. If the voter changed their ballot, `counted_earlier`
 means that the change did not count, and `counted_unknown` that this node cannot tell whether it did."""

@@ -83,7 +83,9 @@ class GovernanceView:
         ]
         active = [item.proposal for item in self._state.polls.values()]
         ended = [
-            proposal for outcome in self._state.outcomes.values() for proposal in load_final_proposals(self._tx, outcome)
+            proposal
+            for outcome in self._state.outcomes.values()
+            for proposal in load_final_proposals(self._tx, outcome)
         ]
         # Deduplicate: the state may be one block ahead of this snapshot, so a new poll can also appear as pending.
         return list({item.statement_id: item for item in (*pending, *active, *ended)}.values())

@@ -29,7 +29,8 @@ def pass_proposal(shops: list[ShopProcess], choice: Any = "yes", **draft: Any) -
     """Submit a proposal, have everyone cast the same ballot, and wait until it has passed."""
     poll = open_proposal(shops[0], shops, **draft)
     for shop in shops:
-        shop.rpc("vote.cast", proposal=poll, choice=choice)
+        if shop.rpc("vote.cast", proposal=poll, choice=choice)["procedure"]["can_accept"]:
+            shop.rpc("vote.candidacy", proposal=poll, accept=True)
     wait_for_proposal_state(shops, poll, "enacted", "passed")
     return poll
 

@@ -31,7 +31,9 @@ def pass_proposals(shops: list[ShopProcess], *drafts: dict[str, Any]) -> None:
     for poll, draft in zip(polls, drafts, strict=True):
         wait_for_proposal_state(shops, poll, "open")
         for shop in shops:
-            shop.rpc("vote.cast", proposal=poll, choice=[0] if "method" in draft else "yes")
+            view = shop.rpc("vote.cast", proposal=poll, choice=[0] if "method" in draft else "yes")
+            if view["procedure"]["can_accept"]:
+                shop.rpc("vote.candidacy", proposal=poll, accept=True)
     for poll in polls:
         wait_for_proposal_state(shops, poll, "enacted")
 

@@ -53,11 +53,13 @@ def cast_ballots(net: InMemoryCoop, poll: str, /, **choices: Any) -> None:
 
 
 def run_poll(net: InMemoryCoop, choices: dict[str, Any], by: str = "anna", /, **fields: Any) -> str:
-    """Open a poll, cast the ballots, wait for the tally and return the poll ID."""
+    """Open a poll, cast the ballots except that of a recused member, wait for the tally and return the poll ID."""
     poll = open_poll(net, by, **fields)
     if bytes.fromhex(poll) not in get_coop_state(net, by).polls:
         advance_time(net, 3)  # The leader is offline, so its slot has to time out.
-    cast_ballots(net, poll, **choices)
+    opened = get_coop_state(net, by).polls.get(bytes.fromhex(poll))
+    recused = {opened.interested_id} - opened.electorate if opened else set()
+    cast_ballots(net, poll, **{name: choice for name, choice in choices.items() if net[name].member_id not in recused})
     advance_time(net)
     return poll
 

@@ -76,6 +76,8 @@ ERROR_SOURCES = (
     "coopnode/governance/operations.py",
     "coopnode/governance/parsing.py",
     "coopnode/governance/proposal_builder.py",
+    "coopnode/governance/procedure/operations.py",
+    "coopnode/governance/procedure/schedule.py",
     "coopnode/governance/proposal_checks.py",
     "coopnode/governance/public_views.py",
     "coopnode/governance/service.py",

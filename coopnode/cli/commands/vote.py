@@ -14,8 +14,8 @@ from coopnode.cli.commands.vote_output import (
     describe_stage,
     format_deadline,
     print_effect,
-    print_procedure,
     print_poll_status,
+    print_procedure,
     print_warnings,
 )
 from coopnode.cli.commands.vote_procedure import VOTE_COMMANDS

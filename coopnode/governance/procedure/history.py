@@ -49,7 +49,9 @@ def compare_wording(
         }
 
     old, new = describe(before), describe(after)
-    return tuple(WordingChangeSchema(part=part, before=old[part], after=new[part]) for part in old if old[part] != new[part])
+    return tuple(
+        WordingChangeSchema(part=part, before=old[part], after=new[part]) for part in old if old[part] != new[part]
+    )
 
 
 def describe_statement(statement: SignedStatement, poll: PollState | None, current: PollState | None) -> Phrase:
@@ -94,9 +96,7 @@ def describe_interest(poll: PollState) -> Phrase | None:
     member = poll.interested_id
     if member is None:
         return None
-    reason = (
-        _("the money would go to them") if poll.effect["kind"] == "spend" else _("the proposal is about them")
-    )
+    reason = _("the money would go to them") if poll.effect["kind"] == "spend" else _("the proposal is about them")
     if member not in poll.electorate:
         return make_phrase(
             "{member} is recused and cannot vote because {reason}. Passing needs at least two yes votes.",

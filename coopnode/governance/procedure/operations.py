@@ -121,7 +121,9 @@ def _amend_effect(effect: Mapping[str, Any], values: Mapping[str, str]) -> dict[
         elif name in ("term", "duration"):
             amended["term_ms" if name == "term" else "for_ms"] = parsing.parse_duration(text)
     if changes := parsing.parse_rule_changes(values):
-        amended["rule"] = [changes.get(name, old) for (name, _check), old in zip(RULE_FIELDS, effect["rule"], strict=True)]
+        amended["rule"] = [
+            changes.get(name, old) for (name, _check), old in zip(RULE_FIELDS, effect["rule"], strict=True)
+        ]
     return amended
 
 
@@ -153,7 +155,7 @@ def nominate_candidate(tx: Transaction, context: NodeContext, request: NominateC
 
 
 def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomination) -> ProposalUpdate:
-    """Accept or decline this member's nomination. A candidate whom the proposal names can answer before it is recorded."""
+    """Accept or decline this member's nomination. This is possible even before the proposal is recorded."""
     proposal = find_proposal(tx, context, request.proposal)
     if context.member_id not in proposal.fields["effect"].get("candidates", ()):
         raise NodeError("You are not a candidate in this vote.")
@@ -218,7 +220,9 @@ def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> tup
     # The protocol allows one day more, in case clocks differ.
     if not 0 < request.duration_ms <= proxies.MAX_PROXY_MS - DAY_MS:
         raise InvalidInputError("A proxy can last for up to one year. Enter a duration such as 30d.")
-    post_commit = _publish(tx, context, statements.PROXY, holder=holder_id, until_ms=state.time_ms + request.duration_ms)
+    post_commit = _publish(
+        tx, context, statements.PROXY, holder=holder_id, until_ms=state.time_ms + request.duration_ms
+    )
     return views.serialize_proxies(tx, context), post_commit
 
 

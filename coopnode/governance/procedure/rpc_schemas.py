@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import ProposalView
@@ -22,7 +22,7 @@ class AmendProposal(RpcRequest[ProposalView], tag="vote.amend"):
     text: str | None = None
     options: tuple[str, ...] | None = None
     seats: int | None = None
-    values: dict[str, str] = {}
+    values: dict[str, str] = field(default_factory=dict)
     """User input for the effect: `value`, `amount`, `term`, `duration` or parts of a voting rule such as `quorum`."""
 
 

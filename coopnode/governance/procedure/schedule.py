@@ -10,7 +10,9 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 
 _OFFSET = r"[+-][0-9]{2}:[0-9]{2}"
-_MOMENT = re.compile(rf"([0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[T ][0-9]{{2}}:[0-9]{{2}}(?::[0-9]{{2}})?)(Z|{_OFFSET})?\s*(\S*)")
+_MOMENT = re.compile(
+    rf"([0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[T ][0-9]{{2}}:[0-9]{{2}}(?::[0-9]{{2}})?)(Z|{_OFFSET})?\s*(\S*)"
+)
 
 
 def is_date(text: str) -> bool:
@@ -70,7 +72,9 @@ def _localize(local: datetime, zone: tzinfo, name: str) -> datetime:
         return first
     values = {"time": local.isoformat(" ", "minutes"), "zone": name}
     if first.timestamp() > second.timestamp():  # See PEP 495.
-        raise InvalidInputError("{time} does not exist in {zone}: the clocks go forward. Choose another time.", **values)
+        raise InvalidInputError(
+            "{time} does not exist in {zone}: the clocks go forward. Choose another time.", **values
+        )
     raise InvalidInputError(
         "{time} occurs twice in {zone}: the clocks go back. Choose another time, or enter {first} or {second}.",
         first=first.isoformat(" ", "minutes"),

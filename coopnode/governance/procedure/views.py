@@ -137,7 +137,14 @@ def serialize_proxies(tx: Transaction, context: NodeContext) -> ProxyOverview:
             name=get_name(entry.holder_id),
         )
         lines.append(text)
-    if any(statement.member_id == member_id for statement in list_pending(tx, statements.PROXY)):
-        lines.append(_("Your latest change takes effect once the tellers have recorded it, usually within seconds."))
+    for fields in (item.fields for item in list_pending(tx, statements.PROXY) if item.member_id == member_id):
+        lines.append(
+            _(
+                "Your proxy for {name} takes effect once it is recorded, usually within seconds.",
+                name=get_name(fields["holder"]),
+            )
+            if "holder" in fields
+            else _("Your revocation takes effect once it is recorded, usually within seconds.")
+        )
     limit = parameters.get_int_parameter(state.policy, "max_proxies")
     return ProxyOverview(given, held, limit, lines or [_("You have not given a proxy and hold none.")])

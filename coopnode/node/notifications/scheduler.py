@@ -20,7 +20,7 @@ from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
-from coopnode.node.notifications import certificate, orders, reconvene
+from coopnode.node.notifications import certificate, orders, procedure, reconvene
 from coopnode.node.notifications.channels import (
     NotificationChannel,
     NotificationDeliveryError,
@@ -98,6 +98,10 @@ def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
     membership = context.require_membership()
     state = membership.roster
     common = {"coop": state.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
+    for poll_id, kind, key, text in procedure.iter_notices(tx, context):
+        notification_id, subject, proposal = f"{poll_id.hex()}.{key}", f"{state.name}: {text}", poll_id.hex()
+        body = {"id": notification_id, "kind": kind, "text": f"{subject} {url}/votes/{proposal}", **common}
+        yield OutgoingNotification(notification_id, {**body, "proposal": proposal}, subject)
     if warning := get_term_end_warning(state, context.env.now_ms()):
         notification_id, subject = f"{state.elected_until_ms}.tellers", f"{state.name}: {warning}"
         body = {"id": notification_id, "kind": "term_ending", "text": subject, **common}
@@ -124,6 +128,8 @@ def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool
     subject, _dot, kind = notification_id.partition(".")
     if kind in reconvene.KINDS:
         return subject == state.block_id.hex()
+    if kind == procedure.PROXY_VOTE:
+        return procedure.is_recent(state, bytes.fromhex(subject))
     if kind == "tellers":
         return subject == str(state.elected_until_ms)
     return bytes.fromhex(subject) in state.polls or tx.gossip_items.contains(bytes.fromhex(subject))

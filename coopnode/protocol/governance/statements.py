@@ -149,7 +149,9 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     ),
     WITHDRAWAL: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     # A complete substitute for the wording. `base` is the proposal, or the latest amendment that a majority adopted.
-    AMENDMENT: StatementSchema({"proposal": _HASH, "base": _HASH, **_WORDING}, slot_fields=("proposal",), optional={"salt": _SALT}),
+    AMENDMENT: StatementSchema(
+        {"proposal": _HASH, "base": _HASH, **_WORDING}, slot_fields=("proposal",), optional={"salt": _SALT}
+    ),
     ENDORSEMENT: StatementSchema(
         {"proposal": _HASH, "base": _HASH, "amendment": _HASH}, slot_fields=("proposal", "amendment")
     ),

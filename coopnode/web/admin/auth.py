@@ -133,6 +133,7 @@ def get_flash_message(key: str) -> str:
         "removed": _("Product deleted."),
         "seconded": _("You seconded the proposal."),
         "reconvene_called": _("Published to all members."),
+        "awaiting_block": _("Submitted. The co-op usually records it within seconds."),
         "commented": _("Published to all members."),
         "proposed": _("Proposal submitted. It is now visible to the other members."),
         "passphrase": _("Passphrase set. You can now use it to log in."),

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cache
+from zoneinfo import available_timezones
 
 from aiohttp import web
 
@@ -17,6 +19,8 @@ from coopnode.governance import ballot_status
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
 from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.procedure.schemas import ProposalProcedure
+from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
 from coopnode.governance.rpc_schemas import (
     BallotStatus,
@@ -34,10 +38,11 @@ from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.statements import SECOND, decode_statement
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.procedure import list_other_voters
 from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
 
 ABSTAIN = "abstain"
-COMMON_FIELDS = ("title", "text", "voting_period", "hidden", "review")
+COMMON_FIELDS = ("title", "text", "voting_period", "opens", "closes", "time_zone", "hidden", "review")
 """Fields shared by all proposal forms."""
 
 
@@ -54,6 +59,11 @@ class BallotForm:
     """The value entered in a numeric poll."""
     option_values: list[str]
     reason: str
+    is_against_others: bool
+    """Whether the ballot in an election has the box for voting against candidates checked."""
+    procedure: ProposalProcedure
+    nominees: list[tuple[str, str]]
+    """(ID, name) of the members who can still be nominated."""
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -64,6 +74,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         proposal_id = request.match_info["id"]
         proposal = await admin.node.execute(GetProposal(proposal_id))
         choice = _parse_ballot(proposal, form)
+        if form.get("against"):
+            chosen = choice if isinstance(choice, list) else []
+            choice = governance_parsing.reject_other_candidates(chosen, proposal.method, len(proposal.options))
         await admin.node.execute(CastBallot(proposal_id, choice, form.get("reason", "").strip()))
         await confirm_ballots(admin.node)
         return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
@@ -106,6 +119,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "kind": proposal_form,
                 "rule": rules.get(proposal_form.decision),
                 "form": values,
+                "time_zones": _list_time_zones(),
                 "error_message": error_message,
             }
 
@@ -135,6 +149,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     options=question.options,
                     seats=question.seats,
                     window_ms=window_ms,
+                    opens=form.get("opens", "").strip(),
+                    closes=form.get("closes", "").strip(),
+                    time_zone=form.get("time_zone", "").strip(),
                     hidden=form.get("hidden") == "1",
                     review_ms=review_ms,
                 )
@@ -151,6 +168,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/propose", submit_proposal)
 
 
+@cache
+def _list_time_zones() -> list[str]:
+    return sorted(name for name in available_timezones() if "/" in name and not name.startswith("Etc/"))
+
+
 def build_ballot_form(
     tx: Transaction, context: NodeContext, governance: GovernanceView, proposal_id: bytes
 ) -> BallotForm:
@@ -163,7 +185,14 @@ def build_ballot_form(
     if number and isinstance(status.choice, int) and parameter.endswith("_bp"):
         number = format_scaled(status.choice, 2)  # the field's label has the percent sign
     statements = (decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal_id))
+    procedure = serialize_procedure(tx, context, governance, proposal)
+    candidates = (candidate.member for candidate in procedure.candidates)
+    choice = status.choice if isinstance(status.choice, list) else None
+    rejecting = governance_parsing.reject_other_candidates([], details.method, len(details.options))
     return BallotForm(
+        is_against_others=choice is not None and (choice[-1:] if details.method == "ranked" else choice) == rejecting,
+        procedure=procedure,
+        nominees=list_other_voters(governance, *candidates) if procedure.can_nominate else [],
         status=status,
         is_proposer=proposal.member_id == context.member_id,
         has_seconded=any(

@@ -38,7 +38,7 @@ from coopnode.governance.schemas import MembershipSchema, OfficeHolderSchema, Po
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX
-from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, DORMANT, EXPELLED, LEFT
+from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CURRENT_STATUSES, DORMANT, EXPELLED, LEFT
 from coopnode.web.rendering import filters
 
 Form = Mapping[str, str]
@@ -152,9 +152,9 @@ class ProposalForms:
             charter.ORDINARY,
             lambda form: ProposalQuestion(
                 ResolveEffect(),
-                tuple(_split_lines(form.get("options", ""))),
+                tuple(split_lines(form.get("options", ""))),
                 form.get("method") or "approval",
-                _parse_seats(form),
+                parse_seats(form),
             ),
             (ProposalField("options", _("Options"), _("One per line"), multiple=True), *_voting_method_fields()),
             is_yes_no=False,
@@ -206,7 +206,7 @@ class ProposalForms:
                     "Enter the amount as a number, such as 500 or 49.90, and its currency."
                 ) from error
             recipient = form.get("recipient", "").strip()
-            return ProposalQuestion(SpendEffect(amount_minor=amount_minor, currency=currency, to=recipient))
+            return ProposalQuestion(SpendEffect(amount_minor, currency, recipient, payee=form.get("payee") or None))
 
         return ProposalForm(
             "spend",
@@ -219,6 +219,13 @@ class ProposalForms:
                 ProposalField("amount", _("Amount")),
                 ProposalField("currency", _("Currency"), _("Three-letter code, such as EUR")),
                 ProposalField("recipient", _("Recipient or purpose")),
+                ProposalField(
+                    "payee",
+                    _("Member who receives the money"),
+                    _("They are recused from the vote if the charter says so"),
+                    choices=(("", _("No member")), *self._member_choices(*CURRENT_STATUSES, "suspended")),
+                    is_required=False,
+                ),
             ),
         )
 
@@ -226,11 +233,11 @@ class ProposalForms:
 
     def _election_form(self) -> ProposalForm:
         def parse(form: Form) -> ProposalQuestion:
-            candidates = _split_lines(form.get("candidates", ""))
+            candidates = split_lines(form.get("candidates", ""))
             office = form.get("office", "").strip()
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
             effect = ElectEffect(office, candidates, term_ms)
-            return ProposalQuestion(effect, method=form.get("method") or "ranked", seats=_parse_seats(form))
+            return ProposalQuestion(effect, method=form.get("method") or "ranked", seats=parse_seats(form))
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
         return ProposalForm(
@@ -453,7 +460,8 @@ class ProposalForms:
         return tuple((member.member, member.name) for member in self._roster if member.status in statuses)
 
 
-def _split_lines(text: str) -> list[str]:
+def split_lines(text: str) -> list[str]:
+    """Return the non-empty lines of a text area."""
     return [line.strip() for line in text.splitlines() if line.strip()]
 
 
@@ -482,7 +490,8 @@ def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, Pro
     )
 
 
-def _parse_seats(form: Form) -> int:
+def parse_seats(form: Form) -> int:
+    """Return the number of winners, or 0 if it is left empty. Raises InvalidInputError."""
     seats = form.get("seats", "").strip()
     if seats and not (seats.isascii() and seats.isdigit() and 0 < int(seats[:9]) <= 32):
         raise InvalidInputError("Enter the number of winners as a whole number from 1 to 32.")

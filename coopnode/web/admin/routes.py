@@ -26,6 +26,7 @@ from coopnode.web.admin import (
     invoices,
     login,
     orders,
+    procedure,
     profile,
     reorder,
     rfqs,
@@ -67,6 +68,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         rfqs,
         governance,
         succession,
+        procedure,
         tenant_export,
     ):
         yield from module.create_routes(admin)

@@ -10,6 +10,7 @@ from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.governance import labels
 from coopnode.governance.schemas import PolicyHistoryEntrySchema, TallySchema
+from coopnode.protocol.governance.tally.support import SUPPORT_ROUND
 
 _ = i18n._
 count = i18n.format_integer
@@ -32,6 +33,11 @@ def build_rounds_table(tally: TallySchema, options: Sequence[str]) -> Json:
     """
     columns, cells = [], []
     for kind, affected, _, counts in tally.rounds or ():
+        if kind == SUPPORT_ROUND:
+            support = [[count(total) for total in part] for part in (counts[: len(options)], counts[len(options) :])]
+            columns += [_("For"), _("Against")]
+            cells += [[*column, ""] for column in support]  # The last row is for exhausted ballots.
+            continue
         names = ", ".join(options[option] for option in affected)
         columns.append(_format_round(kind, names))
         is_ranked = kind in ("first", "surplus", "excluded")

@@ -214,8 +214,8 @@ def build_result_vectors() -> list[Vector]:
     fee = replace(make_poll(make_proposal({"kind": "set_parameter", "name": "fee_bp", "value": 250})), extension_ms=0)
     add_case("passed, with a timelock", "waits a week", "yyyy", fee, fee.closes_at_ms)
     expulsion = replace(make_poll(make_proposal(make_member_effect("expel", "bert"))), extension_ms=0)
-    add_case("expulsion passed", "suspended until then", "yyyn", expulsion, expulsion.closes_at_ms)
-    add_case("expulsion, two thirds", "three quarters are needed", "yyn-", expulsion, expulsion.closes_at_ms)
+    add_case("expulsion passed", "suspended until then", "yyy", expulsion, expulsion.closes_at_ms)
+    add_case("expulsion, two thirds", "three quarters are needed", "yyn", expulsion, expulsion.closes_at_ms)
 
     end_ms = close_ms + DAY_MS
     voters = [BASE_STATE.state.members[voter] for voter in BASE_STATE.state.active]

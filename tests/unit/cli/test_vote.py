@@ -9,7 +9,7 @@ import shlex
 import pytest
 
 from tests.support.members import InMemoryCoop
-from tests.support.voting import advance_time
+from tests.support.voting import accept_nominations, advance_time
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
 
 NAMES = ("anna", "bert", "carl", "dora")
@@ -24,7 +24,10 @@ def open_poll(net: InMemoryCoop, member: NetworkCliRunner, *args: str, closes: s
     """Submit a proposal, wait for voting to open and return the poll ID prefix."""
     output = member.run_ok("vote", "propose", *args, "--closes", closes)
     advance_time(net, 1)
-    return output.splitlines()[-1][:8]
+    poll = output.splitlines()[-1][:8]
+    if "--elect" in args:
+        accept_nominations(net, poll)
+    return poll
 
 
 def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -119,7 +122,7 @@ def test_election_and_recall(net: InMemoryCoop, members: dict[str, NetworkCliRun
     }
     assert "board" in anna.run_ok("coop", "tellers")
     recall = open_poll(net, anna, "Enough", "--recall", ids[1])
-    for member in members.values():
+    for member in (anna, members["carl"]):
         member.run_ok("vote", "cast", recall, "yes")
     advance_time(net)
     assert ids[1] not in {entry["member"] for entry in anna.run_json("coop", "tellers")["offices"]["board"]}
@@ -132,7 +135,7 @@ def test_recall_from_one_of_several_offices(net: InMemoryCoop, members: dict[str
 
     def pass_proposal(choice: str, *args: str) -> None:
         poll = open_poll(net, anna, *args)
-        for member in members.values():
+        for member in (anna, members["carl"]):
             member.run_ok("vote", "cast", poll, choice)
         advance_time(net)
 

@@ -16,7 +16,16 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
-from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
+from tests.support.voting import (
+    accept_nominations,
+    advance_time,
+    cast_ballots,
+    get_coop_state,
+    get_poll,
+    open_poll,
+    run_poll,
+    sync_all,
+)
 
 NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
 
@@ -47,6 +56,7 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
     )
     (proposal,) = net.run_operation("anna", rpc(ListProposals))["proposals"]
     advance_time(net, 1)
+    accept_nominations(net, proposal["id"])
     cast_ballots(net, proposal["id"], anna="cora > bert", bert="cora", cora="2")
     view = net.run_operation("anna", rpc(GetProposal), proposal=proposal["id"])
     assert view["options"] == ["bert", "cora"]

@@ -15,6 +15,8 @@ LONG_MS = 10**9
 def decide(net: InMemoryCoop, choice: Any = "yes", *, seats: int = 0, **effect: Any) -> str:
     poll = open_poll(net, effect=effect, seats=seats, window_ms=2_000)
     cast_ballots(net, poll, anna=choice)
+    if get_coop_state(net).polls[bytes.fromhex(poll)].interested_id:  # One of two members cannot decide alone.
+        cast_ballots(net, poll, bert=choice)
     advance_time(net, 3)
     return poll
 

@@ -280,7 +280,9 @@ async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatc
 
         await wait_until(is_open, "for the vote to open")
         await anna.node.execute(CastBallot(proposal=proposal.id, choice="yes"))
-        await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for the ballot to arrive")
+        await wait_until(lambda: bert.context.require_membership().roster.polls, "for Bert to see the vote")
+        await bert.node.execute(CastBallot(proposal=proposal.id, choice="yes"))  # Of two members, both must agree.
+        await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for the ballots to arrive")
         later = SimpleNamespace(time_ns=lambda: time.time_ns() + 600 * 10**9, monotonic_ns=time.monotonic_ns)
         monkeypatch.setattr(environment, "time", later)
         refusal = ((anna.context.member_id, ReservationStatus.NOT_ALLOWED),)

@@ -138,7 +138,7 @@ def test_successful_appeal_delays_then_voids_expulsion() -> None:
     for _ in range(2):
         harness.count_poll(appeal, "yyn")
     assert (harness.get_poll_result(poll), harness.get_poll_result(appeal)) == (PollResult.VOID, PollResult.PASSED)
-    assert harness.state.outcomes[poll.poll_id].voters == 4
+    assert harness.state.outcomes[poll.poll_id].voters == 3  # The member concerned was recused.
     assert harness.state.is_active(target.member_id)
 
 

@@ -21,7 +21,17 @@ from coopnode.protocol.catalog import trie
 from coopnode.protocol.governance import state
 from coopnode.protocol.governance.charter import DAY_MS, VotingRule
 from coopnode.protocol.governance.polls import InterimResult, PollResult
-from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, DORMANT, EXPELLED, LEFT, NEWCOMER, CoopState
+from coopnode.protocol.governance.revisions import ProposalRevisions
+from coopnode.protocol.governance.state import (
+    ACTIVE,
+    ASSOCIATE,
+    DORMANT,
+    EXPELLED,
+    LEFT,
+    NEWCOMER,
+    CoopState,
+    ProxyEntry,
+)
 from tests.unit.protocol.builders import FAST_SETTINGS, CoopHarness, make_coop, make_member
 from tests.unit.protocol.governance.test_admission import make_attestation
 from tests.unit.protocol.governance.test_effects import elect_members
@@ -180,8 +190,10 @@ def make_different_value(value: Any) -> Any:
             return bytes(len(value))
         case InterimResult():
             return value._replace(voters=value.voters + 1)
+        case ProposalRevisions():
+            return replace(value, version=value.version + 1)
         case tuple():
-            return value[1:] if value else (1,)
+            return value[1:] if value else ((1,),)
         case None:
             return 1
         case Fraction():
@@ -217,7 +229,7 @@ def test_every_part_of_state_affects_hash() -> None:
         for candidate in state.polls.values()
         if candidate.last_count is not None and candidate.tie_break_order
     )
-    lines = {
+    lines: dict[str, object] = {
         "members": state.active[0],
         "policy_entries": "fee_bp",
         "charter": "ordinary",
@@ -227,6 +239,8 @@ def test_every_part_of_state_affects_hash() -> None:
         "attested": min(state.attested),
         "invitation_uses": min(state.invitation_uses),
     }
+    state = replace(state, proxies={b"giver": ProxyEntry(b"holder", 1, 2, 3, 4)}, resignations={(b"a", "board"): (1,)})
+    lines |= {"proxies": b"giver", "resignations": (b"a", "board")}
     others = [replace(state, teller_epoch=99), replace(state, elected=state.elected[::-1])]
     for name, key in lines.items():
         others += [replace(state, **{name: table}) for table in make_table_variants(getattr(state, name), key)]  # type: ignore[arg-type]

@@ -1,0 +1,111 @@
+"""Meeting procedure in the browser, in a co-op of two running nodes. Screenshots are saved in build/pages."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+from playwright.async_api import Page, expect
+
+from coopnode.governance.procedure.rpc_schemas import AmendProposal
+from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
+from coopnode.protocol.governance.state import CoopState
+from tests.browser.test_pages import SCREENSHOT_DIR, coop, log_in, peer_node, shop
+from tests.support.rpc import rpc
+from tests.unit.web.harness import RunningNode, wait_until
+
+__all__ = ["coop", "peer_node", "shop"]
+
+
+def get_state(node: RunningNode) -> CoopState:
+    return node.node.context.require_membership().roster
+
+
+async def capture(page: Page, name: str) -> None:
+    """Reload the page, save it at two widths and check that it fits both."""
+    await page.reload()
+    for width in (390, 1280):
+        await page.set_viewport_size({"width": width, "height": 900})
+        assert await page.evaluate("document.documentElement.scrollWidth") <= width
+        await page.screenshot(path=SCREENSHOT_DIR / f"procedure-{name}-{width}.png", full_page=True)
+
+
+async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
+    await log_in(page, shop)
+    await page.goto(f"{shop.url}/admin/propose?kind=spend")
+    for label, text in (("Title", "A van"), ("Amount", "900"), ("Currency", "EUR"), ("Recipient or purpose", "Van")):
+        await page.get_by_label(label).fill(text)
+    await page.get_by_label("Member who receives").select_option(label="Bert's Household")
+    await page.get_by_text("Voting settings").click()
+    await page.get_by_label("Voting opens").fill(f"{datetime.now(UTC).date() + timedelta(3)}T18:00")
+    await page.get_by_role("button", name="Submit proposal").click()
+    await expect(page.get_by_role("alert")).to_contain_text("has no time zone")
+    await page.screenshot(path=SCREENSHOT_DIR / "procedure-dates.png", full_page=True)
+    await page.get_by_label("Time zone").fill("Asia/Tokyo")
+    await page.get_by_role("button", name="Submit proposal").click()
+    await wait_until(lambda: get_state(shop).polls and get_state(peer_node).polls)
+    (poll_id,) = get_state(shop).polls
+    await page.goto(f"{shop.url}/votes/{poll_id.hex()}")
+    await expect(page.get_by_text("18:00 JST (Asia/Tokyo)").first).to_be_visible()
+    await expect(page.get_by_text("Both must vote yes")).to_be_visible()
+
+    await page.get_by_role("link", name="Move an amendment").click()
+    await capture(page, "amendment-form")
+    await page.get_by_label("Amount").fill("700")
+    await page.get_by_role("button", name="Submit amendment").click()
+    await wait_until(lambda: get_state(peer_node).polls[poll_id].revisions.version == 1)
+    await wait_until(lambda: get_state(shop).polls[poll_id].revisions.version == 1)
+    await peer_node.perform(rpc(AmendProposal), proposal=poll_id.hex(), text="A used one.")
+    await wait_until(lambda: shop.node.context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"amendment")))
+    await capture(page, "amendments")
+    await expect(page.locator("ins").first).to_contain_text("700")
+    await page.get_by_role("button", name="Support this amendment").click()
+    await wait_until(lambda: get_state(shop).polls[poll_id].revisions.base_id)
+    await page.reload()
+    await expect(page.get_by_text("Withdraw your proposal")).to_have_count(0)
+    await page.goto(f"{shop.url}/minutes")
+    await expect(page.locator("ins").first).to_have_text("A used one.")
+
+    other = await shop.perform(rpc(CreateProposal), title="Mondays", opens="1d")
+    await wait_until(lambda: len(get_state(shop).polls) == 2)
+    await page.goto(f"{shop.url}/votes/{other['id']}")
+    await page.get_by_text("Withdraw your proposal").click()
+    await page.get_by_role("button", name="Withdraw proposal").click()
+    await wait_until(lambda: get_state(shop).outcomes)
+    await page.reload()
+    await expect(page.get_by_text("Withdrawn", exact=True)).to_be_visible()
+
+
+async def test_member_nominates_votes_against_and_gives_proxy(
+    page: Page, shop: RunningNode, peer_node: RunningNode
+) -> None:
+    await log_in(page, shop)
+    effect = {"kind": "elect", "office": "board", "candidates": [shop.node.context.member_id.hex()], "term_ms": 10**9}
+    later = await peer_node.perform(rpc(CreateProposal), title="Next board", effect=effect, opens="1d")
+    now = await peer_node.perform(rpc(CreateProposal), title="Board", effect=effect, closes="1h")
+    await wait_until(lambda: len(get_state(shop).polls) == 2)
+    await page.goto(f"{shop.url}/votes/{later['id']}")
+    await capture(page, "candidates")
+    await page.get_by_label("Another candidate").select_option(label="Bert's Household")
+    await page.get_by_role("button", name="Nominate", exact=True).click()
+    await page.get_by_role("button", name="Accept nomination").click()
+    later_id = bytes.fromhex(later["id"])
+    await wait_until(lambda: get_state(shop).polls[later_id].question.accepted == {0})
+    await wait_until(lambda: get_state(shop).polls[later_id].question.option_count == 2)
+
+    await page.goto(f"{shop.url}/votes/{now['id']}")
+    await page.get_by_label("Vote against every candidate").check()
+    await page.get_by_role("button", name="Submit vote").click()
+    await expect(page.get_by_role("button", name="Change vote")).to_be_visible()
+    await expect(page.get_by_label("Vote against every candidate")).to_be_checked()
+    assert (await shop.perform(rpc(GetProposal), proposal=now["id"]))["own_ballot"]["choice"] == [1]
+    await capture(page, "ballot")
+
+    await page.goto(f"{shop.url}/votes")
+    await page.get_by_role("link", name="Your proxy and offices").click()
+    await capture(page, "proxy")
+    await page.get_by_label("Member", exact=True).select_option(label="Bert's Household")
+    await page.get_by_role("button", name="Give proxy").click()
+    await wait_until(lambda: get_state(shop).proxies)
+    await page.reload()
+    await page.get_by_role("button", name="Revoke proxy").click()
+    await wait_until(lambda: get_state(shop).proxies[shop.node.context.member_id].holder_id is None)
