@@ -36,6 +36,7 @@ _PROGRESS_FIELDS = frozenset(
 )
 _WORDING_FIELDS = frozenset(
     {"title", "proposer", "proposer_name", "effect", "review_ms", "text", "options", "allowed_range", "warnings"}
+    | {"time_zone"}
 )
 _TURNOUT_FIELDS = frozenset({"eligible", "voters", "quorum", "turnout"})
 _STATE_ENTRY_KINDS = frozenset(

@@ -46,7 +46,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     (poll_id,) = get_state(shop).polls
     await page.goto(f"{shop.url}/votes/{poll_id.hex()}")
     await expect(page.get_by_text("18:00 JST (Asia/Tokyo)").first).to_be_visible()
-    await expect(page.get_by_text("Both must vote yes")).to_be_visible()
+    await expect(page.get_by_text("Both must vote yes").first).to_be_visible()
 
     await page.get_by_role("link", name="Move an amendment").click()
     await capture(page, "amendment-form")
