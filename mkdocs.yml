@@ -58,6 +58,7 @@ nav:
       - members/voting.md
       - members/successor.md
       - members/procedure.md
+      - members/secret-ballots.md
       - members/treasury.md
       - members/group-buys.md
   - Operators:

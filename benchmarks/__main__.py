@@ -14,6 +14,7 @@ from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
 from benchmarks.governance import benchmark_governance
 from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search, benchmark_in_process_search
+from benchmarks.key_generation import benchmark_key_generation
 from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
 from benchmarks.orders import benchmark_orders
@@ -121,6 +122,7 @@ def build_suites(
         "treasury": lambda: benchmark_treasury(large_count),
         "governance": lambda: benchmark_governance(years),
         "secret-ballots": benchmark_secret_ballots,
+        "key-generation": benchmark_key_generation,
         "quota-flood": benchmark_quota_flood,
         "head-verification": microbenchmarks.benchmark_head_verification,
         "record-verification": microbenchmarks.benchmark_record_verification,

@@ -83,6 +83,8 @@ def _build_fast_preset() -> CharterPreset:
         "wait_ms": 0,
         "poll_extension_ms": 0,
         "ballot_grace_ms": 500,
+        "trustee_step_ms": 5_000,
+        "decryption_ms": 120_000,
         "reconvene_ms": 5_000,
         "reconvene_majority_ms": 10_000,
         # Long enough that a node which is stopped or overloaded during a demo keeps its seat.

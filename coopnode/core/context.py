@@ -480,11 +480,11 @@ class NodeContext:
                 reason=self.publisher.halt_reason.label,
             )
 
-    def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
+    def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
         """Sign a statement (such as a ballot) as this member. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
         try:
-            return self.consensus.publish_statement(tx, kind, fields)
+            return self.consensus.publish_statement(tx, kind, fields, revision)
         except ProtocolError as error:
             message = f"Invalid {kind}: {error.detail}."
             raise InvalidInputError(message, code=error.reason.value) from error

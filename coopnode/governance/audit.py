@@ -12,13 +12,16 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from coopnode.core import local_coop_state as core_membership
+from coopnode.core.consensus.trustees import TrusteeBoard
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.governance.minutes import replay_certificate
 from coopnode.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
-from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.blocks import FinalityCertificate
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.storage import Transaction
 
 BATCH_SIZE = 500
@@ -38,6 +41,8 @@ class AuditReport:
     """(block number, poll ID, hash of the ballots) of final tallies whose ballots are unavailable."""
     interim_counts: int = 0
     """Interim tallies that could not be recomputed because ballots have changed since."""
+    missing_messages: dict[bytes, set[bytes]] = field(default_factory=dict)
+    """Poll ID -> IDs of the trustee messages in the steps of a secret poll that could not be checked."""
     faults: list[AuditFault] = field(default_factory=list)
 
     def to_result(self) -> MinutesVerification:
@@ -62,6 +67,9 @@ class AuditReport:
         ]
         if self.unverified:
             parts.append(f"{_pluralize(len(self.unverified), 'count')} accepted as signed: ballots unavailable")
+        if self.missing_messages:
+            polls = _pluralize(len(self.missing_messages), "secret poll")
+            parts.append(f"key and totals of {polls} accepted as signed: trustee messages unavailable")
         if self.interim_counts:
             parts.append(
                 f"{_pluralize(self.interim_counts, 'count')} before closing accepted as signed: ballots have "
@@ -119,6 +127,7 @@ def _verify_certificate(
         except ProtocolError:
             return None
     _record_tallies(report, certificate, ballot_source, before)
+    _verify_trustee_steps(tx, report, certificate, before)
     report.block_count += sum(block.slot <= after.roster.slot for block in certificate.blocks)
     report.last_slot = after.roster.slot
     return after
@@ -138,6 +147,29 @@ def _record_tallies(
                 report.interim_counts += 1
             else:
                 report.unverified.append((block.slot, action["poll"], action["ballots"]))
+
+
+def _verify_trustee_steps(
+    tx: Transaction, report: AuditReport, certificate: FinalityCertificate, before: CoopMembership
+) -> None:
+    """Check the key generation and decryption of secret polls against the trustees' messages."""
+    if all(action["kind"] != "trustees" for block in certificate.blocks for action in block.actions):
+        return
+    board = TrusteeBoard()
+    for block, state, _after in replay_certificate(certificate, before.roster, before.build_block_context()):
+        for action in block.actions:
+            if action["kind"] != "trustees":
+                continue
+            try:
+                is_right = board.check_action(tx, state, action)
+            except ProtocolError:
+                is_right = False
+            if is_right is None:
+                message_ids = (message_id for _, message_id in action["messages"])
+                report.missing_messages.setdefault(action["poll"], set()).update(message_ids)
+            elif not is_right and action["step"] != "keys":  # The tellers may have been replaced in this block.
+                detail = "the trustees' messages produce a different result"
+                report.faults.append(AuditFault(block.slot, RejectionReason.WRONG_COUNT.value, detail))
 
 
 class _BallotSource:
@@ -177,6 +209,7 @@ class _BallotSource:
             return None
         for ballot in ballots:
             statements.verify_author(ballot, self._membership.coop_id, self._membership.get_identity)
+            elections.verify_ballot(ballot, poll, self._membership.coop_id)
         self.available.add((action["poll"], action["count_index"]))
         return ballots
 

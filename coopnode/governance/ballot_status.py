@@ -14,7 +14,9 @@ from coopnode.governance import labels
 from coopnode.governance.rpc_schemas import BallotStage, BallotStatus, UnconfirmedBallot
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -46,12 +48,16 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
             "Your ballot did not count: the final count in entry {block} of the minutes omits it.", block=summary.slot
         )
         return _build_status("not_counted", text, last_cast)
+    if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
+        return _describe_decrypting(tx, poll, member_id)
     state = governance.get_state(poll_id)
     is_open, ballot = state == "open", own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
     if state in ("proposed", "notice"):
         return _build_status("not_cast", _("Voting has not started."))
     if ballot is None:
         text = _("You have not voted yet.") if is_open else _("You did not vote.")
+        if is_open and poll is not None and poll.secret is not None and own_ballots.load_ballot(tx, poll_id):
+            text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open)
     stage, text = _describe_delivery(ballot, context.require_membership().roster, is_open=is_open)
     return _build_status(stage, text, ballot.statement, can_vote=is_open)
@@ -85,6 +91,16 @@ def _describe_delivery(ballot: OwnBallot, state: CoopState, *, is_open: bool) ->
     return "unconfirmed", f"{warning} {advice}"
 
 
+def _describe_decrypting(tx: Transaction, poll: PollState, member_id: bytes) -> BallotStatus:
+    """Describe a voter's ballot in a secret poll whose ballots are counted but whose totals are not known yet."""
+    record = own_ballots.load_ballot(tx, poll.poll_id)
+    last_cast = None if record is None else record.statement
+    if member_id in decode_voter_bitmap(poll.require_secret().voted, poll):
+        return _build_status("delivered", _("Your ballot is among those whose totals are being decrypted."), last_cast)
+    stage: BallotStage = "not_cast" if last_cast is None else "not_counted"
+    return _build_status(stage, _("The final count includes no ballot from you."), last_cast)
+
+
 def _describe_counted(
     tx: Transaction,
     governance: GovernanceView,
@@ -104,6 +120,13 @@ def _describe_counted(
         )
         return _build_status("counted_unknown", text, last_cast, block=slot)
     if counted is not None and last_cast is not None and counted.order < last_cast.order:
+        if "election" in counted.fields:
+            text = _(
+                "Your last change did not count. The final count in entry {block} of the minutes includes an earlier "
+                "ballot of yours.",
+                block=slot,
+            )
+            return _build_status("counted_earlier", text, counted, block=slot)
         fields = governance.get_fields(governance.require_proposal(poll_id))
         text = _(
             "Your last change did not count. The final count in entry {block} of the minutes includes your earlier "
@@ -150,7 +173,7 @@ def _build_status(
         can_vote=can_vote,
         stage=stage,
         ballot=None if ballot is None else ballot.statement_id.hex(),
-        choice=None if ballot is None else ballot.fields["choice"],
+        choice=None if ballot is None or "election" in ballot.fields else ballot.fields["choice"],
         block=block,
         text=text,
     )

@@ -14,11 +14,13 @@ from coopnode.common.i18n import _
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.governance.procedure import history, schedule
+from coopnode.governance.secret_poll_summary import describe_trustee_action
 from coopnode.protocol.governance import ballot_timeliness, parameters, statements
 from coopnode.protocol.governance.actions import Action, poll_lifecycle, procedure
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.polls import PollResult, PollState, PollTally
 from coopnode.protocol.governance.revisions import revise_proposal
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import (
     ACTIVE,
     ASSOCIATE,
@@ -30,7 +32,7 @@ from coopnode.protocol.governance.state import (
     MemberEntry,
 )
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.governance.tally import BallotChoice
+from coopnode.protocol.governance.tally import BallotChoice, CountResult
 from coopnode.protocol.governance.tally.ties import find_ties
 
 BallotLoader = Callable[[bytes], list[bytes]]
@@ -43,7 +45,7 @@ class BlockChange:
 
     kind: str
     """One of founded, opened, counted, enacted, ended, policy, rule, joined, member, fault, returned, office,
-    tellers, attested, recusal, or the kind of a procedural statement such as amendment.
+    tellers, attested, recusal, trustees, or the kind of a procedural statement such as amendment.
     """
     phrase: Phrase
     poll: PollState | None = None
@@ -118,24 +120,49 @@ def _iter_tallies(
     block: Block, before: CoopState, after: CoopState, load_ballots: BallotLoader
 ) -> Iterator[BlockChange]:
     for action in block.actions:
-        if action["kind"] == "count":
-            poll, current = before.polls[action["poll"]], after.polls.get(action["poll"])
-            count = poll_lifecycle.decode_count_result(action["result"])
-            ties = find_ties(poll.question, count, None)
-            if any(tie.rule == "unknown" for tie in ties):
-                ties = find_ties(poll.question, count, _load_counted_choices(poll, action, load_ballots))
-            tally = PollTally(count, len(poll.voters), poll.quorum, ties=ties)
+        if action["kind"] not in ("count", "trustees"):
+            continue
+        poll = before.polls[action["poll"]]
+        if "result" in action:
+            yield _summarize_count(
+                action, poll, poll_lifecycle.decode_count_result(action["result"]), after, load_ballots
+            )
+        elif "totals" in action:
+            secret, message_ids = poll.require_secret(), tuple(message_id for _, message_id in action["messages"])
+            poll = replace(poll, secret=replace(secret, message_ids=(*secret.message_ids, message_ids)))  # for export
+            count = elections.count_totals(poll, action["totals"])
+            yield _summarize_count({"voted": secret.voted}, poll, count, after, load_ballots)
+        elif action.get("sum") == b"":
+            count = poll_lifecycle.make_undecrypted_result(
+                len(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
+            )
+            yield _summarize_count(action, poll, count, after, load_ballots)
+        elif "sum" in action:
             text = make_phrase(
-                "{title}: {result}. {turnout}. {consequence}",
-                title=_quote_title(poll),
-                result=partial(_describe_result, poll, tally),
-                turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
-                consequence=_describe_consequence(poll, after),
+                "{title}: voting has closed, and the trustees decrypt the totals.", title=_quote_title(poll)
             )
-            voted = tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
-            yield BlockChange(
-                "counted", text, poll, voted, tally, is_decisive=current is None or current.due_ms is None
-            )
+            yield BlockChange("trustees", text, poll)
+        elif phrase := describe_trustee_action(action, poll, after.polls.get(poll.poll_id)):
+            yield BlockChange("trustees", phrase, poll)
+
+
+def _summarize_count(
+    action: Action, poll: PollState, count: CountResult, after: CoopState, load_ballots: BallotLoader
+) -> BlockChange:
+    current = after.polls.get(poll.poll_id)
+    ties = find_ties(poll.question, count, None)
+    if any(tie.rule == "unknown" for tie in ties):
+        ties = find_ties(poll.question, count, _load_counted_choices(poll, action, load_ballots))
+    tally = PollTally(count, len(poll.voters), poll.quorum, ties=ties)
+    text = make_phrase(
+        "{title}: {result}. {turnout}. {consequence}",
+        title=_quote_title(poll),
+        result=partial(_describe_result, poll, tally),
+        turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
+        consequence=_describe_consequence(poll, after),
+    )
+    voted = tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
+    return BlockChange("counted", text, poll, voted, tally, is_decisive=current is None or current.due_ms is None)
 
 
 def _load_counted_choices(poll: PollState, action: Action, load_ballots: BallotLoader) -> list[BallotChoice] | None:

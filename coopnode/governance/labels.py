@@ -15,7 +15,7 @@ from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, TieSc
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule, parse_rule
-from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
+from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS, SECRECY_PREFIX, PolicyValue
 from coopnode.protocol.governance.polls import PollTally
 from coopnode.protocol.governance.tally import CountResult
 from coopnode.protocol.governance.tally.majority import HALF
@@ -90,8 +90,12 @@ def get_parameter_label(name: str) -> str:
         "member_silence_ms": _("how long a node can be offline before its member becomes dormant"),
         "reconvene_majority_ms": _("how long a majority waits for offline tellers before replacing them"),
         "reconvene_ms": _("how long the co-op waits for offline tellers before replacing them"),
+        "trustee_step_ms": _("the time for each step of making the key for a secret vote"),
+        "decryption_ms": _("the time for decrypting a secret vote before it is held again"),
         "ballot_grace_ms": _("the grace period for ballots after closing"),
     }
+    if name in PARAMETERS and name.startswith(SECRECY_PREFIX):
+        return _("secret ballots for '{decision}' decisions", decision=name.removeprefix(SECRECY_PREFIX))
     return labels.get(name, quote_text(name.removeprefix(CRITERION_PREFIX)))
 
 
@@ -304,6 +308,8 @@ def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
     """Format a result with its ties, such as "7 yes, 2 no, 1 abstained"."""
     options: Sequence[str] = proposal["options"]
     count, parts = tally.count, []
+    if count.voters > count.abstain and not count.rounds:
+        return _("the secret ballots were not decrypted")
     if count.rounds:
         kind, _target, chosen, totals = count.rounds[0]
         if kind == "votes":

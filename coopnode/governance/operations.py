@@ -9,7 +9,17 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.governance import audit, ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
+from coopnode.governance import (
+    audit,
+    ballot_status,
+    calendar,
+    labels,
+    minutes,
+    parsing,
+    proposal_builder,
+    secret_polls,
+    service,
+)
 from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.rpc_schemas import (
     BallotStatus,
@@ -19,6 +29,7 @@ from coopnode.governance.rpc_schemas import (
     ConcludeProposal,
     ConfirmBallot,
     CreateProposal,
+    ExportSecretPoll,
     ExportVoteCalendar,
     GetMinutes,
     GetPolicyParameter,
@@ -33,10 +44,12 @@ from coopnode.governance.rpc_schemas import (
     ProposalView,
     RecordedTally,
     SecondProposal,
+    SecretPollExport,
     VerifyMinutes,
     VoteCalendar,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
@@ -126,6 +139,21 @@ def export_vote_calendar(tx: Transaction, context: NodeContext, request: ExportV
     polls, awaiting_ids = governance.list_polls(), {poll.id for poll in governance.list_awaiting_ballot()}
     text = calendar.render_feed(context.require_membership().roster.name, polls, now_ms, awaiting_ids)
     return VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
+
+
+def export_secret_poll(tx: Transaction, context: NodeContext, request: ExportSecretPoll) -> SecretPollExport:
+    """Return a decrypted secret poll as a Belenios archive."""
+    poll = find_decrypted_poll(tx, context, request.proposal)
+    return secret_polls.export_poll(tx, poll, context.require_membership().coop_id)
+
+
+def find_decrypted_poll(tx: Transaction, context: NodeContext, text: str) -> PollState:
+    """Return the secret poll whose ID starts with `text`, with the IDs of all its records. Raises NodeError."""
+    poll_id = find_proposal(tx, context, text).statement_id
+    _block, count = GovernanceView(tx, context).chain.last_tallies.get(poll_id, (None, None))
+    if count is None or count.poll is None or count.poll.secret is None or not count.poll.secret.encrypted_sum:
+        raise NodeError("There is nothing to export: only a secret vote whose totals were decrypted has an archive.")
+    return count.poll
 
 
 def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> ProposalView:
@@ -223,6 +251,7 @@ OPERATIONS = (
     query(ConfirmBallot, get_ballot_status),
     query(GetProposal, get_proposal),
     query(ListProposals, list_proposals),
+    query(ExportSecretPoll, export_secret_poll),
     query(ExportVoteCalendar, export_vote_calendar),
     query(ListPolicy, list_policy),
     query(GetPolicyParameter, get_policy_parameter),

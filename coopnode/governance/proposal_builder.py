@@ -21,8 +21,9 @@ from coopnode.governance.procedure import schedule
 from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianEffect, ProposalEffect
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
-from coopnode.protocol.governance.charter import RULE_FIELDS
+from coopnode.protocol.governance.charter import ELECTION, RULE_FIELDS
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
+from coopnode.protocol.governance.secret_ballots import secrecy
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
@@ -83,7 +84,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
             raise InvalidInputError("Options cannot be used in an election: the candidates are the options.")
         names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
         options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
-        method, seats = method or "ranked", seats or _default_seats(context, effect)
+        method, seats = method or _default_election_method(context, request), seats or _default_seats(context, effect)
     if not method:
         method = effects.MEDIAN if isinstance(request.effect, MedianEffect) else "approval" if options else "yes_no"
     if method not in (effects.MOTION, effects.MEDIAN):
@@ -103,6 +104,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         window_ms=window_ms,
         dates=_parse_dates(request, context.env.now_ms()),
         is_hidden=request.hidden,
+        is_secret=request.secret,
         review_ms=request.review_ms,
     )
 
@@ -173,6 +175,15 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             "Invalid proposal effect. See the API reference for the supported effects and their fields."
         ) from error
     return effect
+
+
+def _default_election_method(context: NodeContext, request: CreateProposal) -> str:
+    """Return approval for an election that will be secret, because ranked ballots cannot be."""
+    state = context.require_membership().roster
+    is_wanted = secrecy.is_secrecy_expected(state, ELECTION, request.secret)
+    return (
+        "approval" if request.secret or (is_wanted and secrecy.is_large_enough(state, len(state.active))) else "ranked"
+    )
 
 
 def _default_seats(context: NodeContext, fields: dict[str, Any]) -> int:

@@ -166,6 +166,7 @@ class BallotStatus(Struct):
     ballot: str | None
     """The ID of the ballot that counted, if known, and otherwise of the latest."""
     choice: BallotChoice | None
+    """None for a secret ballot: not even the voter's node keeps the choice."""
     block: int | None
     """The block that counted the ballot."""
     text: str
@@ -218,6 +219,8 @@ class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
     """Whether results stay hidden until the poll closes."""
     review_ms: int = 0
     """When the decision should be reviewed; 0 if unspecified."""
+    secret: bool | None = None
+    """Whether ballots are secret. By default they are for decisions about a person, where that is possible."""
 
 
 class GetProposal(RpcRequest[ProposalView], tag="vote.show"):
@@ -265,6 +268,22 @@ class ConcludeProposal(RpcRequest[ProposalView], tag="vote.conclude"):
 
     proposal: str
     text: str
+
+
+class SecretPollExport(Struct):
+    """The public record of a secret poll, as an archive for `belenios-tool election verify`."""
+
+    file_name: str
+    fingerprint: str
+    archive: bytes
+
+
+class ExportSecretPoll(RpcRequest[SecretPollExport], tag="vote.export"):
+    """Export a decrypted secret poll. A running node first fetches missing records from other members."""
+
+    is_long_running = True
+
+    proposal: str
 
 
 class ProposalList(Struct):

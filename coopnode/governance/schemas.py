@@ -123,6 +123,7 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
             "provisional results, and the wording of a proposal about a person."
         ),
     ]
+    is_secret: Annotated[bool, describe_field("Whether the ballots are encrypted, so that only totals are known.")]
     review_ms: int | None
     state: Annotated[
         ProposalStateName,
@@ -130,6 +131,9 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
             "A decision is `enacted` while any part of it is in force, and then `superseded` by a later decision or "
             "`expired`, like a term of office."
         ),
+    ]
+    is_awaiting_key: Annotated[
+        bool, describe_field("Whether a secret poll still lacks its key, which postpones voting if it comes late.")
     ]
     opens_ms: int | None
     closes_ms: int | None
@@ -166,6 +170,23 @@ class CharterRuleSchema(VotingRuleSchema, frozen=True, kw_only=True):
     """The voting rule for one type of decision."""
 
     decision: str
+
+
+class BallotSecrecySchema(ApiResponse, frozen=True, kw_only=True):
+    """Whether a poll's ballots are secret. See protocol/spec/secret-ballots.md."""
+
+    is_secret: bool
+    text: Annotated[
+        str, describe_field("What is guaranteed, or why the poll is open although the charter prefers secrecy.")
+    ]
+    limits: Annotated[tuple[str, ...], describe_field("What secret ballots do not guarantee.")] = ()
+    step: Annotated[str | None, describe_field("keys, commit, deal, confirm, vote, decrypt or done.")] = None
+    trustees: tuple[str, ...] = ()
+    threshold: Annotated[int | None, describe_field("How many trustees it takes to decrypt.")] = None
+    values: Annotated[tuple[int, ...], describe_field("The numbers on the ballot of a numeric poll.")] = ()
+    value_texts: tuple[str, ...] = ()
+    waiting_for: Annotated[tuple[str, ...], describe_field("The trustees whose nodes have yet to respond.")] = ()
+    waiting_text: str = ""
 
 
 class BallotSchema(ApiResponse, frozen=True, kw_only=True):
@@ -244,6 +265,7 @@ class ProposalDetailSchema(ProposalSchema, frozen=True, kw_only=True):
     allowed_range: Annotated[tuple[int, ...] | None, describe_field("Minimum and maximum value allowed on a ballot.")]
     seconders: Annotated[tuple[str, ...], describe_field("Members who seconded the proposal.")]
     required_seconders: int
+    secrecy: BallotSecrecySchema
     ballots: tuple[BallotSchema, ...]
     comments: tuple[ProposalCommentSchema, ...]
     outcome: Annotated[ProposalCommentSchema | None, describe_field("The proposer's outcome statement.")]

@@ -14,10 +14,13 @@ from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import labels, proposal_checks
+from coopnode.protocol.crypto.belenios.ballots import BallotOwner
+from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -39,6 +42,8 @@ class ProposalDraft:
     """Those of the proposal fields `opens_ms`, `closes_ms` and `time_zone` that are set."""
     is_hidden: bool = False
     """Whether results stay hidden until the poll closes."""
+    is_secret: bool | None = None
+    """Whether ballots are secret; None for the charter's default."""
     review_ms: int = 0
     """When the decision should be reviewed; 0 if unspecified."""
 
@@ -62,6 +67,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
             "review_ms": draft.review_ms,
             "effect": draft.effect,
             **draft.dates,
+            **({} if draft.is_secret is None else {"secret": draft.is_secret}),
         },
     )
     proposal = statements.decode_statement(item.data)
@@ -106,9 +112,11 @@ def cast_ballot(
 ) -> tuple[SignedStatement, PostCommit]:
     """Cast or change this member's ballot."""
     now_ms = context.env.now_ms()
+    if poll.secret is not None and poll.secret.is_generating_key:
+        raise NodeError("Voting has not started: the key for the secret ballots is not ready yet.")
     if now_ms < poll.opens_at_ms:
         raise NodeError("Voting has not started. You can read and comment in the meantime.")
-    if now_ms >= poll.closes_at_ms:
+    if now_ms >= poll.closes_at_ms or poll.has_closed:
         raise NodeError("This poll is closed and being counted. Run `coopnode vote show` for the result.")
     if context.member_id not in poll.electorate:
         if context.member_id == poll.interested_id:
@@ -123,6 +131,10 @@ def cast_ballot(
             "{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high
         )
     fields: dict[str, Any] = {"proposal": poll.poll_id, "choice": choice}
+    revision = context.consensus.next_revision(tx)
+    if poll.secret is not None:
+        owner = BallotOwner(context.member_id, context.publisher.get_epoch(tx), revision)
+        fields = _encrypt_ballot(context, poll, owner, choice, reason)
     current = own_ballots.get_pending_ballots(tx, context.member_id).get(poll.poll_id)
     earlier = ballot_timeliness.build_earlier_field(None if current is None else current.statement)
     if earlier:
@@ -131,8 +143,28 @@ def cast_ballot(
         fields["version"] = poll.revisions.version
     if reason:
         fields["reason"] = reason
-    item = context.sign_statement(tx, statements.BALLOT, fields)
+    item = context.sign_statement(tx, statements.BALLOT, fields, revision)
     return statements.decode_statement(item.data), PostCommit(own_items=[item])
+
+
+def _encrypt_ballot(
+    context: NodeContext, poll: PollState, owner: BallotOwner, choice: Any, reason: str
+) -> dict[str, Any]:
+    """Return the fields of a secret ballot. Neither the choice nor the randomness is kept."""
+    values = poll.require_secret().values
+    if reason:
+        raise InvalidInputError("A secret ballot cannot have a reason, which would reveal it. Post a comment instead.")
+    if values and isinstance(choice, int) and choice not in values:
+        raise InvalidInputError(
+            "{value} is not on this secret ballot. Choose one of: {values}.",
+            value=labels.format_policy_value(poll.effect["name"], choice),
+            values="; ".join(labels.format_policy_value(poll.effect["name"], value) for value in values),
+        )
+    coop_id, seed = context.require_membership().coop_id, context.env.random_bytes(SEED_BYTES)
+    try:
+        return elections.encrypt_choice(poll, coop_id, choice, owner, seed)
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid ballot: {detail}.", detail=error.detail, code=error.reason.value) from error
 
 
 def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text: str) -> PostCommit:

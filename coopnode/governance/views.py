@@ -16,10 +16,11 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
-from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings
+from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings, secret_polls
 from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.governance.schemas import (
     BallotSchema,
+    BallotSecrecySchema,
     CharterRuleSchema,
     MembershipSchema,
     MembershipStatusName,
@@ -101,10 +102,11 @@ class GovernanceView:
         """Return a proposal with its state and tally."""
         fields, poll_id = proposal.fields, proposal.statement_id
         poll, outcome = self._state.polls.get(poll_id), self._state.outcomes.get(poll_id)
-        if poll is not None and poll.due_ms is not None:
+        if poll is not None and poll.enact_at_ms is None:
             tally: TallySchema | None = self._serialize_provisional_tally(poll)
         else:
             tally = None if poll is None and outcome is None else self._serialize_final_tally(poll_id)
+        known_poll = self._find_poll(proposal)
         return ProposalSchema(
             id=poll_id.hex(),
             title=fields["title"],
@@ -116,6 +118,8 @@ class GovernanceView:
             decision=self._get_decision_class(proposal, poll, outcome),
             hidden=fields["hidden"],
             is_public=self._is_public(proposal),
+            is_secret=known_poll is not None and known_poll.secret is not None,
+            is_awaiting_key=poll is not None and poll.secret is not None and poll.secret.is_generating_key,
             review_ms=fields["review_ms"] or None,
             state=self.get_state(poll_id),
             opens_ms=None if poll is None else poll.opens_at_ms,
@@ -151,6 +155,7 @@ class GovernanceView:
             allowed_range=(poll.low, poll.high) if poll is not None and fields["method"] == effects.MEDIAN else None,
             seconders=tuple(self.get_member_name(item.member_id) for item in items if item.kind == statements.SECOND),
             required_seconders=poll_lifecycle.count_required_seconds(proposal, self._state) if is_pending else 0,
+            secrecy=self._serialize_secrecy(proposal),
             ballots=self._serialize_ballots(proposal, all_statements),
             comments=self._serialize_comments(all_statements, statements.COMMENT),
             outcome=next(iter(self._serialize_comments(all_statements, statements.OUTCOME)), None),
@@ -172,7 +177,9 @@ class GovernanceView:
             return "withdrawn" if poll_id in self._withdrawn_ids else "proposed"
         if poll.enact_at_ms is not None:
             return "passed"
-        if self._now_ms < poll.opens_at_ms:
+        if poll.has_closed:
+            return "counting"
+        if self._now_ms < poll.opens_at_ms or poll.due_ms is None:
             return "notice"
         return "open" if self._now_ms < poll.closes_at_ms else "counting"
 
@@ -275,6 +282,20 @@ class GovernanceView:
             and statements.decode_statement(item.data).member_id == author_id
         )
 
+    def _find_poll(self, proposal: SignedStatement) -> PollState | None:
+        """Return a proposal's poll as it is now, as it was when last counted, or as it would open."""
+        poll_id = proposal.statement_id
+        if poll_id in self._state.outcomes:
+            _, count = self.chain.last_tallies.get(poll_id, (None, None))
+            return None if count is None else count.poll
+        return self._state.polls.get(poll_id) or secret_polls.preview_poll(proposal, self._state)
+
+    def _serialize_secrecy(self, proposal: SignedStatement) -> BallotSecrecySchema:
+        poll = self._find_poll(proposal)
+        if poll is None:
+            return BallotSecrecySchema(is_secret=False, text="")
+        return secret_polls.serialize_secrecy(self._tx, poll, self._state, self.get_member_name)
+
     def _serialize_parameter(self, name: str) -> PolicyParameterSchema:
         parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)
         value = parameters.PARAMETERS[name].default if current is None else current.value
@@ -342,10 +363,11 @@ class GovernanceView:
         return minutes.serialize_recorded_tally(change, self.get_member_name)
 
     def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
-        """Return this node's own tally of an undecided poll, or only the turnout while the result is hidden."""
-        if poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms:
+        """Return this node's own tally of an undecided poll, or only the turnout if it is secret or hidden."""
+        if poll.secret is not None or (poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms):
             voters = self._get_voters(poll) & poll.electorate
             voted = len(voters) + len(poll.get_represented(voters))
+            voted = poll.require_secret().voter_count if poll.has_closed else voted
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
             return TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
         tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)
@@ -374,7 +396,7 @@ class GovernanceView:
                 reason=ballot.fields.get("reason", ""),
             )
             for ballot in items
-            if ballot.kind == statements.BALLOT
+            if ballot.kind == statements.BALLOT and "election" not in ballot.fields
         )
         return tuple(sorted(ballots, key=lambda ballot: (ballot.name.casefold(), ballot.member)))
 

@@ -29,7 +29,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.inventory import image_gc
 from coopnode.inventory.feeds.scheduler import FeedScheduler
-from coopnode.node import disk_full, periodic_tasks, registry
+from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AntiEntropy
@@ -139,6 +139,7 @@ class NodeRuntime:
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
             ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
+            ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("feeds", self.feeds.run_forever),
             ("message delivery", self.delivery_loop.run),

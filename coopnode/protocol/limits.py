@@ -138,6 +138,8 @@ MAX_AMENDMENTS = 16  # Per poll: adopted by the proposer, or endorsed by one mem
 MAX_PROPOSAL_BYTES = 12 * KIB  # The proposal must fit in one block together with the block's other fields.
 MAX_EARLIER_BALLOTS = 8  # Earlier ballots of the same voter that a ballot can reference.
 MAX_COUNT_INDEX = 15
+MAX_SECRET_BALLOT_BYTES = 9 * KIB
+MAX_TRUSTEE_DATA_BYTES = 4 * KIB
 BALLOT_LIST_PART_IDS = 500  # Keeps a full part below MAX_STATEMENT_BYTES.
 MAX_BALLOT_LIST_PARTS = 128  # Limits a ballot list to 2 MB.
 

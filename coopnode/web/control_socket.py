@@ -28,7 +28,14 @@ from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
-from coopnode.governance.rpc_schemas import BallotStatus, ConfirmBallot, MinutesVerification, VerifyMinutes
+from coopnode.governance.rpc_schemas import (
+    BallotStatus,
+    ConfirmBallot,
+    ExportSecretPoll,
+    MinutesVerification,
+    SecretPollExport,
+    VerifyMinutes,
+)
 from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
@@ -62,10 +69,11 @@ from coopnode.node.rpc_schemas import (
     TenantInvitation,
 )
 from coopnode.node.runtime import NodeRuntime
+from coopnode.node.secret_polls import fetch_export_records
 from coopnode.node.succession import operations as succession
 from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.ballot_confirmation import confirm_ballots
-from coopnode.p2p.sync.ballots import fetch_ballots
+from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.p2p.sync.manual_sync import OnDemandSync
 from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.storage import StorageError
@@ -114,6 +122,7 @@ class ControlServer:
             JoinSuccessor: self._join_successor,
             CreateInvitation: self._create_invitation,
             ConfirmBallot: self._confirm_ballot,
+            ExportSecretPoll: self._export_secret_poll,
             VerifyMinutes: self._verify_minutes,
             # Feeds
             AddFeed: self._add_feed,
@@ -296,13 +305,19 @@ class ControlServer:
         await confirm_ballots(self._node)
         return await self._node.execute(request)
 
+    async def _export_secret_poll(self, request: ExportSecretPoll) -> SecretPollExport:
+        await fetch_export_records(self._node, self._node.forwarder, request.proposal)
+        return await self._node.execute(request)
+
     async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
         """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""
         node = self._node
         report = await node.read(audit.audit_chain, node.context)
         for _, poll_id, root in report.unverified:
             await fetch_ballots(node, node.forwarder, poll_id, root)
-        if report.unverified:
+        for poll_id, message_ids in report.missing_messages.items():
+            await fetch_trustee_messages(node, node.forwarder, poll_id, message_ids)
+        if report.unverified or report.missing_messages:
             report = await node.read(audit.audit_chain, node.context)
         return report.to_result()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from pathlib import Path
 
@@ -26,6 +27,7 @@ from coopnode.governance.rpc_schemas import (
     CommentOnProposal,
     ConcludeProposal,
     ConfirmBallot,
+    ExportSecretPoll,
     ExportVoteCalendar,
     GetProposal,
     ListProposals,
@@ -209,8 +211,8 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
     its points. In an election, no is a vote against all candidates, and can also end a ranking.
 
-    All members see your ballot; the public sees only totals, unless the charter chooses full publicity. The command
-    waits a few seconds for the tellers to confirm yours.
+    Unless the vote is secret, all members see your ballot; the public sees only totals, unless the charter chooses full
+    publicity. The command waits a few seconds for the tellers to confirm yours.
     """
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
@@ -218,15 +220,47 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         output.print_json(result)
         return
     output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
-    output.print_line(
-        "Anyone on the internet can see your name, your vote and your reason."
-        if result.is_public
-        else "All members, including those who join later, can see it. The public sees only the totals."
-    )
+    if result.is_secret:
+        output.print_line("It is encrypted, and your node keeps no record of your choice. Your shell history may.")
+    else:
+        output.print_line(
+            "Anyone on the internet can see your name, your vote and your reason."
+            if result.is_public
+            else "All members, including those who join later, can see it. The public sees only the totals."
+        )
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
     output.print_line(f"The poll is open until {format_deadline(result, result.closes_ms)}. {result.tally.turnout}.")
     print_warnings(state, result)
+
+
+@vote.command("export")
+@click.argument("proposal")
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Directory for the archive, created if needed. Default: vote-ID.",
+)
+@json_option
+@with_examples("coopnode vote export 3f2a91c0", "coopnode vote export 3f2a91c0 --dir fee-vote")
+@pass_state
+def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_json: bool) -> None:
+    """Export a secret vote for independent verification.
+
+    Writes the key generation, encrypted ballots and decryption of PROPOSAL as a Belenios archive, which names nobody.
+    Check it with `belenios-tool election verify`, version 3.
+    """
+    result = state.execute(ExportSecretPoll(proposal))
+    directory = directory or Path(f"vote-{proposal[:SHORT_ID_LENGTH]}")
+    directory.mkdir(parents=True, exist_ok=True)
+    path = directory / result.file_name
+    path.write_bytes(result.archive)
+    if as_json:
+        output.print_json({"path": str(path), "fingerprint": result.fingerprint})
+        return
+    output.print_line(f"Wrote {path}. Election fingerprint: {result.fingerprint}")
+    output.print_line(f"Verify it with: belenios-tool election verify --dir {shlex.quote(str(directory))}")
 
 
 @vote.command("comment")

@@ -84,8 +84,22 @@ def print_poll_status(proposal: ProposalView) -> None:
             output.print_line(f"Provisional count by this node: {tally.text}. {tally.turnout}.{void_note}")
         else:
             output.print_line(f"{tally.turnout}.")
-    if proposal.hidden and proposal.state in ("notice", "open"):
+    if proposal.hidden and not proposal.is_secret and proposal.state in ("notice", "open"):
         output.print_line(HIDDEN_RESULTS_NOTE)
+    _print_secrecy(proposal)
+
+
+def _print_secrecy(proposal: ProposalView) -> None:
+    secrecy = proposal.secrecy
+    for text in filter(None, (secrecy.text, secrecy.waiting_text)):
+        output.print_line(text)
+    if proposal.state in ("proposed", "notice", "open"):
+        for limit in secrecy.limits:
+            output.print_line(f"  {limit}")
+        if secrecy.value_texts:
+            output.print_line(f"Values on the ballot: {', '.join(secrecy.value_texts)}.")
+    if secrecy.step == "done":
+        output.print_line(f"To verify the totals independently: coopnode vote export {proposal.id[:SHORT_ID_LENGTH]}")
 
 
 def describe_stage(proposal: ProposalView) -> str:
@@ -98,6 +112,8 @@ def describe_stage(proposal: ProposalView) -> str:
                 return "The poll is scheduled as soon as the co-op has recorded the proposal, usually within seconds."
             condition = f"{output.pluralize(missing, 'more member')} second{'s' if missing == 1 else ''} it"
             return f"The poll opens when {condition}: coopnode vote second {short_id}"
+        case "notice" if proposal.is_awaiting_key:
+            return f"Voting begins when the key is ready, but not before {output.format_time(proposal.opens_ms or 0)}."
         case "notice":
             return (
                 f"Voting begins on {format_deadline(proposal, proposal.opens_ms)} and ends on "

@@ -141,7 +141,9 @@ class ProposeCommand(click.Command):
     "--option", "options", multiple=True, metavar="TEXT", help="An option for a multiple-choice poll. Repeatable."
 )
 @click.option(
-    "--method", type=click.Choice(VOTING_METHODS), help="Voting method. Default: approval, or ranked for elections."
+    "--method",
+    type=click.Choice(VOTING_METHODS),
+    help="Voting method. Default: approval, or ranked for open elections.",
 )
 @click.option("--seats", type=click.IntRange(1, 32), help="Number of winners.")
 @click.option(
@@ -157,12 +159,17 @@ class ProposeCommand(click.Command):
     help="End of voting: a date as for --opens, or the voting period, such as 14d. Default: the rule's minimum.",
 )
 @click.option("--zone", default="", help="Time zone for entering and showing the dates, such as Europe/Berlin.")
+@click.option(
+    "--secret/--no-secret",
+    default=None,
+    help="Encrypt the ballots so that only totals are known, or show them. Default: secret if it is about a person.",
+)
 @click.option("--hidden", is_flag=True, help="Hide results until the poll closes.")
 @click.option("--review", metavar="TIME", help="Time until the decision should be reviewed, such as 1y.")
 @json_option
 @with_examples(
     "coopnode vote propose 'Open on Mondays?'",
-    "coopnode vote propose 'Our fee for next year' --median fee",
+    "coopnode vote propose 'Our fee for next year' --median fee --secret",
     "coopnode vote propose 'New board' --elect board --candidate Anna --candidate Bert --seats 1",
     "coopnode vote propose 'Van' --spend 500.00 EUR --to 'Valley Garage'",
     "coopnode vote propose 'Logo' --option Tree --option Bridge --method approval",
@@ -180,6 +187,7 @@ def propose(
     opens: str,
     closes: str,
     zone: str,
+    secret: bool | None,
     hidden: bool,
     review: str | None,
     as_json: bool,
@@ -203,6 +211,7 @@ def propose(
         opens=opens,
         closes=closes,
         time_zone=zone,
+        secret=secret,
         hidden=hidden,
         review_ms=0 if review is None else int(time.time() * 1000) + governance_parsing.parse_duration(review),
     )

@@ -22,6 +22,7 @@ from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
 from coopnode.core.consensus.teller_replacement import ReconveneCalls, has_stopped, load_calls
+from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
@@ -72,10 +73,11 @@ class ConsensusEngine:
         """Consensus state of the replacement tellers, after the members have called to replace unresponsive ones."""
         self._last_seq = 0
         self._mempool_cache: tuple[object, bool] = (None, False)
-        self._deadline_cache: tuple[CoopState | None, tuple[int, int]] = (None, (NEVER_MS, NEVER_MS))
+        self._deadline_cache: tuple[CoopState | None, tuple[int, ...]] = (None, (NEVER_MS, NEVER_MS))
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
         self.ballot_counter = BallotCounter(self.publish_statement)
         self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement)
+        self.trustee_service = TrusteeService(self.publish_statement, env.random_bytes)
 
     def reset_cache(self) -> None:
         """Drop in-memory state after a transaction rollback."""
@@ -84,6 +86,7 @@ class ConsensusEngine:
         self._calls_cache = (None, {})
         self.ballot_counter.reset_cache()
         self.heartbeats.reset_cache()
+        self.trustee_service.reset_cache()
 
     def advance(self, tx: Transaction) -> ConsensusOutput:
         """Propose, vote and finalize as far as possible. Call after gossip arrives and at `next_deadline_ms`."""
@@ -129,8 +132,11 @@ class ConsensusEngine:
         )
         return True
 
-    def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
-        """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast."""
+    def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
+        """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast.
+
+        Pass a `revision` from `next_revision` if the fields depend on it.
+        """
         identity = self._publisher.keys.identity
         if statements.is_salted(kind):
             fields = {**fields, "salt": self._env.random_bytes(statements.SALT_BYTES)}
@@ -138,7 +144,7 @@ class ConsensusEngine:
             kind,
             member_id=identity.member_id,
             epoch=self._publisher.get_epoch(tx),
-            revision=self._next_revision(tx),
+            revision=revision or self.next_revision(tx),
             coop_id=self._get_membership().coop_id,
             seed=self._publisher.keys.signing_seed,
             fields=fields,
@@ -155,7 +161,7 @@ class ConsensusEngine:
         """Stop voting on blocks, because a restored database may lack votes that this teller already sent."""
         if tx.meta.get(RECOVERY_NONCE_KEY) is None:
             tx.meta.set(RECOVERY_NONCE_KEY, self._env.random_bytes(16))
-            tx.meta.set_int(RECOVERY_REVISION_KEY, self._next_revision(tx))
+            tx.meta.set_int(RECOVERY_REVISION_KEY, self.next_revision(tx))
 
     def on_unknown_own_statement(self, tx: Transaction, statement: SignedStatement) -> None:
         """Handle a statement signed with our key but missing locally, which indicates a restore from backup."""
@@ -185,6 +191,7 @@ class ConsensusEngine:
             return False
         if self._publisher.phase is PublisherPhase.READY:
             output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
+        output.statements.extend(self.trustee_service.publish_messages(ctx, self._member_id))
         if self._repeat_call(ctx, old_rounds.parent.block_id, output) or self._show_presence(ctx, calls, group, output):
             return True
         return rounds is not None and self._act_as_teller(ctx, rounds, output)
@@ -362,7 +369,11 @@ class ConsensusEngine:
         evidence = chain(
             rounds.get_evidence(), *(calls.list_double_confirmations() for calls in self._calls_cache[1].values())
         )
-        candidates = mempool.iter_candidate_actions(ctx, evidence, partial(self.ballot_counter.iter_count_actions, ctx))
+        candidates = mempool.iter_candidate_actions(
+            ctx,
+            evidence,
+            lambda: chain(self.ballot_counter.iter_count_actions(ctx), self.trustee_service.iter_step_actions(ctx)),
+        )
         return mempool.select_actions(state, chain(candidates, self._get_silent_actions(ctx, rounds)), block_context)
 
     def _get_silent_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
@@ -370,12 +381,13 @@ class ConsensusEngine:
         actions = self.heartbeats.get_silent_actions(rounds.parent, ctx.now_ms)
         return actions if actions and self.heartbeats.has_quorum(rounds.base_state, ctx.now_ms) else []
 
-    def _get_deadlines_ms(self, state: CoopState) -> tuple[int, int]:
-        """Return the times of the next scheduled change to the co-op state and of the next ballot count."""
+    def _get_deadlines_ms(self, state: CoopState) -> tuple[int, ...]:
+        """Return the times of the next scheduled state change, the next ballot count and the trustees' deadlines."""
         if self._deadline_cache[0] is not state:
+            steps_ms = (poll.require_secret().deadline_ms for poll in list_waiting_polls(state))
             self._deadline_cache = (
                 state,
-                (scheduled_effects.next_due_ms(state) or NEVER_MS, self.ballot_counter.next_count_ms(state)),
+                (scheduled_effects.next_due_ms(state) or NEVER_MS, self.ballot_counter.next_count_ms(state), *steps_ms),
             )
         return self._deadline_cache[1]
 
@@ -393,6 +405,8 @@ class ConsensusEngine:
             if action["kind"] == "key" and self._is_key_change_contested(ctx, action):
                 return False
             if action["kind"] == "count" and not self.ballot_counter.is_valid_count(ctx, action):
+                return False
+            if action["kind"] == "trustees" and not self.trustee_service.can_accept(ctx, action):
                 return False
         return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
 
@@ -440,6 +454,7 @@ class ConsensusEngine:
         ctx = ValidationContext(tx, before, self._env.now_ms())
         get_ballots = self.ballot_counter.make_ballot_lookup(ctx)
         after = before.apply_certificate(certificate, get_ballots)
+        self.trustee_service.check_certificate(ctx, certificate)
         tx.blocks.append(after.roster.slot, after.roster.block_id, data)
         for member_id, statement in after.roster.new_identity_statements:
             self._ingest.store_identity(tx, member_id, statement)
@@ -459,6 +474,7 @@ class ConsensusEngine:
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
         statement_pruning.archive_polls(ctx, certificate, get_ballots)
+        self.trustee_service.on_finalized(ctx, certificate, before.roster, self._member_id)
         self.ballot_counter.prune_finished_counts(after.roster)
         statement_pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
 
@@ -482,7 +498,7 @@ class ConsensusEngine:
         assert self._ingest.membership is not None
         return self._ingest.membership
 
-    def _next_revision(self, tx: Transaction) -> int:
+    def next_revision(self, tx: Transaction) -> int:
         """Return a timestamp-based version number for a signed statement, higher than any this node has used."""
         revision = max(self._env.now_us(), tx.meta.get_int("last_revision") + 1)
         tx.meta.set_int("last_revision", revision)

@@ -53,6 +53,8 @@ def resubmit_statements(
     for statement in sorted(
         map(statements.decode_statement, unpack(queued)), key=lambda entry: RESUBMITTED_KINDS.index(entry.kind)
     ):
+        if "election" in statement.fields:
+            continue  # A secret ballot's proofs name the old key, and only the voter knows the choice.
         fields = {name: value for name, value in statement.fields.items() if name != "earlier"}
         try:
             yield publish(tx, statement.kind, fields)

@@ -33,6 +33,7 @@ PENDING_KINDS = (
     statements.READY,
     statements.RETURN,
     statements.RECONVENE,
+    statements.TRUSTEE,
     statements.INVITATION,  # After the applications that depend on it.
 )
 """Kinds of signed statement that wait for inclusion in a block. They are stored under the kind's name."""

@@ -20,6 +20,7 @@ from coopnode.protocol.governance.actions.poll_lifecycle import build_count_acti
 from coopnode.protocol.governance.actions.validation_inputs import BallotLookup
 from coopnode.protocol.governance.ballot_timeliness import BallotList, BallotRef
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import BALLOT, BALLOT_LIST, EXHIBIT, SignedStatement
@@ -150,7 +151,7 @@ class BallotCounter:
 
         def find_ballots(action: Action) -> list[SignedStatement] | None:
             poll = ctx.roster.polls.get(action["poll"])
-            if poll is None:
+            if poll is None or poll.due_ms is None:
                 return None
             ballot_box = self._load_ballot_box(ctx, poll)
             lists = self._get_named_lists(ballot_box, action)
@@ -214,6 +215,8 @@ class BallotCounter:
             try:
                 ballot = statements.decode_statement_as(data, BALLOT)
                 statements.verify_author(ballot, ctx.roster.coop_id, ctx.membership.get_identity)
+                if ballot.statement_id not in ballot_box.ballots:
+                    elections.verify_ballot(ballot, poll, ctx.roster.coop_id)
             except ProtocolError:
                 continue
             if ballot.fields["proposal"] == poll.poll_id:
@@ -279,7 +282,5 @@ def _select_counted_ballots(
     ballot_box: BallotBox, lists: Iterable[BallotList], teller_count: int
 ) -> list[SignedStatement]:
     """Return the ballots that enough tellers listed as received in time, ordered by voter."""
-    return [
-        ballot_box.ballots[ballot.ballot_id]
-        for ballot in ballot_timeliness.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
-    ]
+    selected = ballot_timeliness.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
+    return elections.drop_shared_credentials([ballot_box.ballots[ballot.ballot_id] for ballot in selected])

@@ -276,6 +276,7 @@ class IngestPipeline:
                 tx, membership, self._now_ms(), self.reconvened_state, self._vote_limiter
             ),
         )
+        statement_rules.verify_proofs(statement, membership.roster)
         current_data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statement.slot)
         current = None if current_data is None else statements.decode_statement(current_data)
         try:

@@ -16,6 +16,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
 from coopnode.protocol.governance.actions import poll_lifecycle, procedure
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections, trustees
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import COMMENT_WINDOW_MS
@@ -70,15 +71,28 @@ def validate_statement(statement: SignedStatement, validation: ValidationContext
     Raises ProtocolError. The reason is `superseded` if a block already includes this statement or a newer one, and
     `unknown_proposal` if the caller should retry later. Other reasons depend on the kind.
     """
-    if statement.kind not in OFF_CHAIN_KINDS:
+    if statement.kind not in OFF_CHAIN_KINDS and statement.kind != statements.TRUSTEE:  # see its validator
         validation.roster.check_key_epoch(statement)
     validator = _VALIDATORS.get(statement.kind)
     return statement.kind.encode() if validator is None else validator(statement, validation)
 
 
+def verify_proofs(statement: SignedStatement, state: CoopState) -> None:
+    """Verify the proofs in a statement that `validate_statement` has accepted. Raises ProtocolError.
+
+    This is slow, and the result never changes, so stored statements are not checked again.
+    """
+    if statement.kind == statements.BALLOT:
+        elections.verify_ballot(statement, state.polls[statement.fields["proposal"]], state.coop_id)
+
+
 def check_author(statement: SignedStatement, state: CoopState) -> None:
-    """Raise ProtocolError (not_member) if a statement's author is no member. Applications and ballots are exempt."""
-    if statement.kind not in (statements.APPLICATION, statements.BALLOT) and not state.is_member(statement.member_id):
+    """Raise ProtocolError (not_member) if a statement's author is no member. Applications and ballots are exempt.
+
+    So are trustee messages, which the other trustees need even if their author has left.
+    """
+    exempt = (statements.APPLICATION, statements.BALLOT, statements.TRUSTEE)
+    if statement.kind not in exempt and not state.is_member(statement.member_id):
         raise ProtocolError(
             RejectionReason.NOT_MEMBER, f"the author of the {statement.kind} is not a member of the co-op"
         )
@@ -194,6 +208,11 @@ def _validate_ballot_list(statement: SignedStatement, validation: ValidationCont
     return poll.poll_id
 
 
+def _validate_trustee_message(message: SignedStatement, validation: ValidationContext) -> bytes:
+    trustees.check_message(message, validation.roster)
+    return message.kind.encode()
+
+
 # Consensus
 
 
@@ -275,6 +294,7 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.BALLOT: _validate_ballot,
     statements.BALLOT_LIST: _validate_ballot_list,
     statements.EXHIBIT: _validate_ballot_list,
+    statements.TRUSTEE: _validate_trustee_message,
     statements.BLOCK: _validate_consensus_message,
     statements.ACCEPT: _validate_consensus_message,
     statements.SKIP: _validate_consensus_message,

@@ -1,21 +1,24 @@
 """Fetch the ballots of polls that closed before this node joined, for a recount.
 
-Used only when the operator verifies the chain. Ballots are stored only if they hash to the root in the block, so the
-responding node cannot add, change or omit any. See protocol/spec/gossip.md.
+Used when the operator verifies the chain, and for secret polls. Ballots are stored only if they hash to the root in the
+block, so the responding node cannot add, change or omit any. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.p2p.peer_client import BALLOTS_PATH
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.statements import BALLOT, SignedStatement
+from coopnode.protocol.governance.secret_ballots import elections
+from coopnode.protocol.governance.statements import BALLOT, TRUSTEE, SignedStatement
 from coopnode.protocol.limits import MAX_ITEMS, MAX_SIGNED_BYTES
 from coopnode.storage import Transaction
 
@@ -29,27 +32,68 @@ MAX_PAGES = 256
 async def fetch_ballots(host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes) -> bool:
     """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them."""
     async for fetch in forwarder.iter_fetchers():
-        ballots: list[SignedStatement] = []
-        for _ in range(MAX_PAGES):
-            after = ballots[-1].member_id.hex() if ballots else ""
-            data = await fetch(f"{BALLOTS_PATH}/{poll_id.hex()}?after={after}")
-            page = None if data is None else _parse_response(data)
-            if page is None:
-                break
-            has_more, page_ballots = page
-            ballots.extend(page_ballots)
-            if not has_more or not page_ballots:
-                break
-        if hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root:
+        ballots = await _fetch_pages(fetch, poll_id, BALLOT)
+        is_complete = hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root
+        if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_membership(), poll_id, ballots):
             await host.write(_store_ballots, poll_id, ballots)
             return True
     return False
 
 
-def _parse_response(data: bytes) -> tuple[bool, list[SignedStatement]] | None:
+async def fetch_trustee_messages(
+    host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, message_ids: set[bytes]
+) -> None:
+    """Fetch and store those of a secret poll's trustee messages that are not archived. Blocks name the IDs."""
+    archived = await host.read(lambda tx: tx.poll_archive.list_statements(poll_id, TRUSTEE))
+    missing = message_ids.difference(statements.decode_statement(data).statement_id for data in archived)
+    if not missing:
+        return
+    async for fetch in forwarder.iter_fetchers():
+        messages = [item for item in await _fetch_pages(fetch, poll_id, TRUSTEE) if item.statement_id in missing]
+        await host.write(_store_ballots, poll_id, messages)
+        missing.difference_update(message.statement_id for message in messages)
+        if not missing:
+            return
+
+
+def _can_decrypt(membership: CoopMembership, poll_id: bytes, ballots: Sequence[SignedStatement]) -> bool:
+    """Return False if trustees are about to decrypt the sum of these ballots and any of them is forged.
+
+    Otherwise tellers could reveal one ballot by counting it together with ballots that they have made up.
+    """
+    poll = membership.roster.polls.get(poll_id)
+    if poll is None or poll.secret is None:
+        return True
+    try:
+        for ballot in ballots:
+            statements.verify_author(ballot, membership.coop_id, membership.get_identity)
+            elections.verify_ballot(ballot, poll, membership.coop_id)
+    except ProtocolError:
+        return False
+    return True
+
+
+async def _fetch_pages(
+    fetch: Callable[[str], Awaitable[bytes | None]], poll_id: bytes, kind: str
+) -> list[SignedStatement]:
+    fetched: list[SignedStatement] = []
+    for _ in range(MAX_PAGES):
+        after = fetched[-1].member_id.hex() if fetched else ""
+        data = await fetch(f"{BALLOTS_PATH}/{poll_id.hex()}?kind={kind}&after={after}")
+        page = None if data is None else _parse_response(data, kind)
+        if page is None:
+            break
+        has_more, page_statements = page
+        fetched.extend(page_statements)
+        if not has_more or not page_statements:
+            break
+    return fetched
+
+
+def _parse_response(data: bytes, kind: str) -> tuple[bool, list[SignedStatement]] | None:
     try:
         has_more, ballots = validation.check_row(unpack(data), _RESPONSE_SHAPE)
-        return has_more, [statements.decode_statement_as(ballot, BALLOT) for ballot in ballots]
+        return has_more, [statements.decode_statement_as(ballot, kind) for ballot in ballots]
     except ProtocolError:
         return None
 

@@ -12,10 +12,13 @@ from dataclasses import dataclass
 from coopnode.protocol import allocation
 from coopnode.protocol.catalog import quota
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.charter import CHARTER, DAY_MS, NUMBER, ORDINARY, SECOND_MS, SPENDING
 
 CRITERION_PREFIX = "criterion_"
 """Prefix of the parameters that define a membership criterion as a yes/no question."""
+SECRECY_PREFIX = "secret_"
+"""Followed by a class of decision, the parameter that says whether its ballots are secret."""
 
 PolicyValue = int | str
 
@@ -56,6 +59,19 @@ def _build_quota_parameters() -> dict[str, PolicyParameter]:
         )
         for tier in quota.QuotaTier
         for name, (low, high) in quota.QUOTA_BOUNDS.items()
+    }
+
+
+def _build_secrecy_parameters() -> dict[str, PolicyParameter]:
+    """Secret ballots are the default for the classes of decision that are about a person."""
+    impersonal = (ORDINARY, NUMBER, SPENDING, CHARTER)
+    return {
+        SECRECY_PREFIX + decision: PolicyParameter(
+            "optional" if decision in impersonal else "default",
+            f"whether secret ballots are optional, the default or required for '{decision}' decisions",
+            choices=("optional", "default", "required"),
+        )
+        for decision in charter.DEFAULT_RULES
     }
 
 
@@ -151,6 +167,13 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "ballot_grace_ms": PolicyParameter(
         30 * SECOND_MS, "time after a poll closes for ballots to reach all tellers before they are listed", 0, DAY_MS
     ),
+    "trustee_step_ms": PolicyParameter(
+        DAY_MS // 4, "time that trustees have for each step of making a secret poll's key", SECOND_MS, 7 * DAY_MS
+    ),
+    "decryption_ms": PolicyParameter(
+        14 * DAY_MS, "time that trustees have to decrypt a secret poll before it is held again", SECOND_MS, 90 * DAY_MS
+    ),
+    **_build_secrecy_parameters(),
     **RANKING_PARAMETERS,
     **_build_quota_parameters(),
 }

@@ -18,6 +18,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import tally
 from coopnode.protocol.governance.charter import VotingRule
 from coopnode.protocol.governance.revisions import ProposalRevisions
+from coopnode.protocol.governance.secret_ballots.progress import SecretProgress, SecretStep
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion
 from coopnode.protocol.governance.tally.ties import CountTie, find_ties
@@ -78,6 +79,8 @@ class PollState:
     """The active member who is the proposal's subject or payee. They are recused unless they are among `voters`."""
     proxies: tuple[tuple[bytes, bytes], ...] = ()
     """Sorted (giver ID, holder ID) pairs of the proxies that apply."""
+    secret: SecretProgress | None = None
+    """None if the ballots are open."""
 
     @property
     def poll_id(self) -> bytes:
@@ -98,7 +101,7 @@ class PollState:
     @property
     def allows_proxies(self) -> bool:
         """Whether proxies apply. They cannot in a secret poll, where nobody knows the holder's choice."""
-        return not self.proposal.fields.get("secret")
+        return self.secret is None
 
     def is_controlled_by(self, member_id: bytes) -> bool:
         """Return whether the member can withdraw or amend alone: the proposer, until a majority amends the proposal."""
@@ -135,6 +138,16 @@ class PollState:
             accepted=accepted,
         )
 
+    def require_secret(self) -> SecretProgress:
+        """Return the progress of a poll that is known to be secret."""
+        assert self.secret is not None, "the poll is secret"
+        return self.secret
+
+    @property
+    def has_closed(self) -> bool:
+        """Whether the last ballots have been counted: the poll has passed, or its totals are being decrypted."""
+        return self.enact_at_ms is not None or (self.secret is not None and self.secret.step is SecretStep.DECRYPT)
+
     @cached_property
     def electorate(self) -> frozenset[bytes]:
         """The eligible voters as a set."""
@@ -153,8 +166,8 @@ class PollState:
 
     @property
     def due_ms(self) -> int | None:
-        """When the poll's ballots must next be counted, or None once the poll has passed."""
-        if self.enact_at_ms is not None:
+        """When the poll's ballots must next be counted, or None if it has closed or still lacks its election key."""
+        if self.has_closed or (self.secret is not None and self.secret.is_generating_key):
             return None
         return self.closes_at_ms - self.extension_ms if self.is_interim_count else self.closes_at_ms
 
@@ -187,6 +200,7 @@ class PollState:
             self.revisions.to_row(),
             self.interested_id,
             [list(pair) for pair in self.proxies],
+            None if self.secret is None else self.secret.to_row(),
         ]
 
 
@@ -232,7 +246,14 @@ def check_ballot(ballot: SignedStatement, poll: PollState) -> None:
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "this version of the proposal is not known yet")
     if version < poll.revisions.version:
         raise ProtocolError(RejectionReason.WRONG_CHOICE, "the proposal has changed since this ballot was cast")
-    tally.check_choice(poll.question, ballot.fields["choice"])
+    if poll.secret is None:
+        if "election" in ballot.fields:
+            raise ProtocolError(RejectionReason.WRONG_CHOICE, "the ballots of this poll are not encrypted")
+        tally.check_choice(poll.question, ballot.fields["choice"])
+    elif type(ballot.fields["choice"]) is not bytes or "reason" in ballot.fields:
+        raise ProtocolError(RejectionReason.WRONG_CHOICE, "a secret ballot must be encrypted and give no reason")
+    elif poll.secret.is_generating_key:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the poll's election key is not known yet")
 
 
 def check_count_plausible(count: CountResult, poll: PollState) -> None:

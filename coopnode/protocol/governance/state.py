@@ -319,7 +319,7 @@ class CoopState:
     def require_open_poll(self, poll_id: bytes) -> PollState:
         """Return a poll that accepts ballots. Raises ProtocolError (poll_closed, unknown_proposal)."""
         poll = self.polls.get(poll_id)
-        if poll_id in self.outcomes or (poll is not None and poll.due_ms is None):
+        if poll_id in self.outcomes or (poll is not None and poll.has_closed):
             raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll has ended")
         if poll is None:
             raise ProtocolError(

@@ -19,6 +19,7 @@ from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.revisions import parse_revisions, revise_proposal
+from coopnode.protocol.governance.secret_ballots.progress import parse_progress
 from coopnode.protocol.governance.state import (
     AttestationEntry,
     CoopState,
@@ -145,7 +146,7 @@ def _parse_poll(row: list[Any]) -> PollState:
         last_count,
         *rest,
     ) = row
-    is_extended, is_reopened, enact_ms, chosen, revisions_row, interested_id, proxies = rest
+    is_extended, is_reopened, enact_ms, chosen, revisions_row, interested_id, proxies, secret = rest
     revisions = parse_revisions(revisions_row)
     return PollState(
         proposal=revise_proposal(
@@ -172,4 +173,5 @@ def _parse_poll(row: list[Any]) -> PollState:
         revisions=revisions,
         interested_id=interested_id,
         proxies=tuple(map(tuple, proxies)),
+        secret=None if secret is None else parse_progress(secret),
     )

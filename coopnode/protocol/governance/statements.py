@@ -18,6 +18,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS
 from coopnode.protocol.limits import (
     BALLOT_LIST_PART_IDS,
     MAX_BALLOT_LIST_PARTS,
@@ -36,15 +37,17 @@ from coopnode.protocol.limits import (
     MAX_OPTIONS,
     MAX_RELAYS,
     MAX_REPLICA_BYTES,
+    MAX_SECRET_BALLOT_BYTES,
     MAX_SIGNED_BYTES,
     MAX_STATEMENT_BYTES,
     MAX_TEXT_BYTES,
     MAX_TITLE_BYTES,
+    MAX_TRUSTEE_DATA_BYTES,
 )
 
 CONTACT, INVITATION, APPLICATION = "contact", "invitation", "application"
 PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "comment", "outcome"
-BALLOT_LIST, EXHIBIT = "ballot_list", "exhibit"
+BALLOT_LIST, EXHIBIT, TRUSTEE = "ballot_list", "exhibit", "trustee"
 WITHDRAWAL, AMENDMENT, ENDORSEMENT = "withdrawal", "amendment", "endorsement"
 NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignation", "proxy"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
@@ -78,8 +81,10 @@ def _validate_endpoint(value: Any, name: str) -> None:
 
 
 def _validate_choice(value: Any, name: str) -> None:
-    """Validate a ballot's choice: a string, an integer or a list of option indexes, depending on the voting method."""
-    if type(value) is str:
+    """Validate a ballot's choice: a string, an integer, a list of option indexes or, if it is secret, bytes."""
+    if type(value) is bytes:
+        validation.blob(1, MAX_SECRET_BALLOT_BYTES)(value, name)
+    elif type(value) is str:
         validation.text(1, 32)(value, name)
     elif type(value) is int:
         validation.integer(-(2**53), 2**53)(value, name)
@@ -145,7 +150,13 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         # Each proposal has its own slot, so it cannot be edited.
         slot_fields=("epoch", "revision"),
         # The requested dates for voting come with the IANA time zone in which to show them.
-        optional={"salt": _SALT, "opens_ms": _MS, "closes_ms": _MS, "time_zone": validation.text(1, 64)},
+        optional={
+            "salt": _SALT,
+            "secret": validation.boolean,
+            "opens_ms": _MS,
+            "closes_ms": _MS,
+            "time_zone": validation.text(1, 64),
+        },
     ),
     WITHDRAWAL: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     # A complete substitute for the wording. `base` is the proposal, or the latest amendment that a majority adopted.
@@ -170,6 +181,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "reason": validation.text(1, 2000),
             "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS),
             "version": validation.integer(1, 2**32),
+            "election": _HASH,
         },
     ),
     # The ballots that a teller had received by closing time; see `ballot_timeliness`.
@@ -195,6 +207,16 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "ballots": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 256),
         },
         slot_fields=("poll", "count_index", "part"),
+    ),
+    # A step of a secret poll's key generation or decryption. Blocks name these by ID, so none may replace another.
+    TRUSTEE: StatementSchema(
+        {
+            "poll": _HASH,
+            "attempt": validation.integer(0, 2**32),
+            "step": validation.one_of(*TRUSTEE_STEPS),
+            "data": validation.blob(1, MAX_TRUSTEE_DATA_BYTES),
+        },
+        slot_fields=(SLOT_BY_ID,),
     ),
     COMMENT: StatementSchema(
         {

@@ -33,3 +33,7 @@ class PollArchiveTable:
             "SELECT data FROM poll_archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id", (poll_id, kind)
         )
         return [bytes(row[0]) for row in rows]
+
+    def delete_statements(self, poll_id: bytes, kind: str) -> None:
+        """Delete a poll's archived statements of one *kind*, such as the ballots of a count that became void."""
+        self._connection.execute("DELETE FROM poll_archive WHERE poll = ? AND kind = ?", (poll_id, kind))

@@ -27,11 +27,13 @@ from coopnode.governance.rpc_schemas import (
     CastBallot,
     CommentOnProposal,
     CreateProposal,
+    ExportSecretPoll,
     GetProposal,
     ProposalView,
     SecondProposal,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
@@ -42,7 +44,7 @@ from coopnode.web.admin.procedure import list_other_voters
 from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
 
 ABSTAIN = "abstain"
-COMMON_FIELDS = ("title", "text", "voting_period", "opens", "closes", "time_zone", "hidden", "review")
+COMMON_FIELDS = ("title", "text", "voting_period", "opens", "closes", "time_zone", "ballots", "hidden", "review")
 """Fields shared by all proposal forms."""
 
 
@@ -80,6 +82,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(CastBallot(proposal_id, choice, form.get("reason", "").strip()))
         await confirm_ballots(admin.node)
         return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
+
+    async def export_secret_poll(request: web.Request) -> web.StreamResponse:
+        """Download a secret poll as a Belenios archive."""
+        await fetch_export_records(admin.node, admin.node.forwarder, request.match_info["id"])
+        export = await admin.node.execute(ExportSecretPoll(request.match_info["id"]))
+        headers = {"Content-Disposition": f'attachment; filename="{export.file_name}"'}
+        return web.Response(body=export.archive, content_type="application/x-tar", headers=headers)
 
     async def second_proposal(request: web.Request, _: Form) -> web.StreamResponse:
         """Second a proposal."""
@@ -152,6 +161,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     opens=form.get("opens", "").strip(),
                     closes=form.get("closes", "").strip(),
                     time_zone=form.get("time_zone", "").strip(),
+                    secret={"secret": True, "open": False}.get(form.get("ballots", "")),
                     hidden=form.get("hidden") == "1",
                     review_ms=review_ms,
                 )
@@ -163,6 +173,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment)
+    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll)
     yield admin.form_route("/admin/reconvene", call_to_reconvene)
     yield admin.page_route("/admin/propose", show_proposal_form)
     yield admin.form_route("/admin/propose", submit_proposal)
@@ -220,6 +231,8 @@ def _parse_ballot(proposal: ProposalView, form: Form) -> BallotChoice:
     if method == "approval":
         chosen = sorted({int(value) for value in text.split() if value.isdecimal() and len(value) < 4})
         return chosen or ABSTAIN
+    if proposal.secrecy.values and text.isdecimal() and len(text) < 20:
+        return int(text)  # from a list, in the parameter's own unit
     if not options:
         # A bare number is in the unit shown on the form.
         return text + form.get("unit", "")[:1] if re.fullmatch(r"[0-9]+([.,][0-9]+)?", text) else text

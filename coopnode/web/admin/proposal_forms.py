@@ -237,7 +237,7 @@ class ProposalForms:
             office = form.get("office", "").strip()
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
             effect = ElectEffect(office, candidates, term_ms)
-            return ProposalQuestion(effect, method=form.get("method") or "ranked", seats=parse_seats(form))
+            return ProposalQuestion(effect, method=form.get("method", ""), seats=parse_seats(form))
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
         return ProposalForm(
@@ -251,7 +251,7 @@ class ProposalForms:
                 ProposalField("office", _("Office"), _("For example board, treasurer or tellers")),
                 ProposalField("candidates", _("Candidates"), choices=self._member_choices(ACTIVE), multiple=True),
                 ProposalField("term", _("Term"), choices=terms),
-                *_voting_method_fields("ranked"),
+                *_voting_method_fields(""),
             ),
             is_yes_no=False,
         )
@@ -478,9 +478,16 @@ def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, Pro
         "score": _("Score: give each option 0 to 5 points"),
         "star": _("STAR: 0 to 5 points, then a runoff between the top two"),
     }
+    if not default:
+        labels[""] = _("Approval if the vote is secret, otherwise ranked")
     order = sorted(labels, key=lambda method: method != default)
     return (
-        ProposalField("method", _("Voting method"), choices=tuple((method, labels[method]) for method in order)),
+        ProposalField(
+            "method",
+            _("Voting method"),
+            choices=tuple((method, labels[method]) for method in order),
+            is_required=bool(default),
+        ),
         ProposalField(
             "seats",
             _("Number of winners"),

@@ -42,9 +42,9 @@ MAX_BALLOT_RESPONSE_BYTES = MAX_RESPONSE_BYTES // 2
 """Size limit for the ballots in one response."""
 
 
-def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
+def _read_ballots(tx: Transaction, poll_id: bytes, kind: str, after: bytes) -> list[Any]:
     """Return `[has_more, ballots]`: one page of a poll's ballots, from voters whose ID is greater than `after`."""
-    stored = tx.poll_archive.list_statements(poll_id, statements.BALLOT)
+    stored = tx.poll_archive.list_statements(poll_id, kind)
     if not stored:
         raise NotFoundError("No ballots for this poll are stored on this node.")
     remaining = [ballot for ballot in stored if statements.decode_statement(ballot).member_id > after]
@@ -108,12 +108,13 @@ def create_member_routes(node: NodeRuntime) -> list[web.RouteDef]:
     async def get_ballots(request: web.Request) -> web.Response:
         """Return the ballots counted in a poll, ordered by voter, for a recount."""
         _require_roster_entry(node, request, is_current=True)
-        voter = bytes.fromhex(parse_query(request, BallotListRequest).after)
+        query = parse_query(request, BallotListRequest)
         try:
             poll_id = bytes.fromhex(request.match_info["poll"])
         except ValueError as error:
             raise NotFoundError("The poll ID must be hexadecimal.") from error
-        return web.Response(body=encode(await node.read(_read_ballots, poll_id, voter)), content_type=MSGPACK)
+        page = await node.read(_read_ballots, poll_id, query.kind, bytes.fromhex(query.after))
+        return web.Response(body=encode(page), content_type=MSGPACK)
 
     return [web.get(BLOCKS_PATH, get_blocks), web.get(BALLOTS_PATH + "/{poll}", get_ballots)]
 

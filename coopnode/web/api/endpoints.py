@@ -106,6 +106,9 @@ class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
     after: Annotated[
         str, Meta(pattern="^([0-9a-f]{40})?$", description="Return only ballots of voters after this member ID.")
     ] = ""
+    kind: Annotated[
+        Literal["ballot", "trustee"], Meta(description="`trustee` lists a secret poll's trustee messages instead.")
+    ] = "ballot"
 
 
 LISTINGS = ApiEndpoint(

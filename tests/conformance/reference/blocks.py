@@ -23,7 +23,7 @@ from tests.conformance.reference.encoding import (
     unhex,
 )
 from tests.conformance.reference.identity import MEMBER, parse_identity_statement, parse_statement, successor_priority
-from tests.conformance.reference.polls import count_poll, open_poll
+from tests.conformance.reference.polls import count_poll, end_trustee_step, open_poll
 from tests.conformance.reference.state import ReferenceState, parse_genesis, state_from_input
 
 SIGNED = binary(65, 16448)
@@ -47,8 +47,8 @@ def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
     name = action.get("kind")
     require(type(name) is str, "bad_action")
     assert name is not None
-    if name == "count":
-        count_poll(state, action)
+    if name in ("count", "trustees"):
+        (count_poll if name == "count" else end_trustee_step)(state, action)
         return
     require(name in ACTION_SCHEMAS, "bad_action")
     check_fields(action, {"kind": one_of(name), **ACTION_SCHEMAS[name]})

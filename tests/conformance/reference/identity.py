@@ -149,7 +149,9 @@ LONG_TEXT = text_field(0, 8000, multiline=True)
 
 
 def check_choice(value: Any) -> None:
-    if type(value) is str:
+    if type(value) is bytes:
+        binary(1, 9216)(value)
+    elif type(value) is str:
         text_field(1, 32)(value)
     elif type(value) is int:
         integer(-(2**53), 2**53)(value)
@@ -237,6 +239,15 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
         },
         ["poll", "count_index", "part"],
     ),
+    "trustee": (
+        {
+            "poll": KEY,
+            "attempt": integer(0, 2**32),
+            "step": one_of("keys", "commit", "deal", "confirm", "decrypt"),
+            "data": binary(1, 4096),
+        },
+        ["id"],
+    ),
     "comment": ({"proposal": KEY, "number": integer(0, 63), "text": LONG_TEXT}, ["proposal", "number"]),
     "outcome": ({"proposal": KEY, "text": LONG_TEXT}, ["proposal"]),
     "block": (
@@ -267,9 +278,20 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
     },
     "block": {"salt": binary(16)},
     "application": {"associate": boolean},
-    "ballot": {"reason": text_field(1, 2000), "earlier": packed_array(32, 8), "version": integer(1, 2**32)},
+    "ballot": {
+        "reason": text_field(1, 2000),
+        "earlier": packed_array(32, 8),
+        "version": integer(1, 2**32),
+        "election": KEY,
+    },
     "amendment": {"salt": binary(16)},
-    "proposal": {"salt": binary(16), "opens_ms": MS, "closes_ms": MS, "time_zone": text_field(1, 64)},
+    "proposal": {
+        "salt": binary(16),
+        "secret": boolean,
+        "opens_ms": MS,
+        "closes_ms": MS,
+        "time_zone": text_field(1, 64),
+    },
     "proxy": {"holder": MEMBER},
     "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},
 }

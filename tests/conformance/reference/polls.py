@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from tests.conformance.reference import secret_polls
 from tests.conformance.reference.effects import check_effect, get_proposal
 from tests.conformance.reference.encoding import (
     RejectionError,
@@ -15,6 +16,7 @@ from tests.conformance.reference.encoding import (
     boolean,
     check_fields,
     integer,
+    packed_array,
     require,
     sha256,
     text_field,
@@ -79,9 +81,11 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
             [],
         ),
         *([0, None, None, [], [], [], responses], interested, []),
+        None,
     ]
     poll = dict(zip(POLL_FIELDS, values, strict=True))
     check_question(get_question(poll))
+    secret_polls.decide_secrecy(state, poll)
     for second in (parse_statement(item, "second") for item in seconds):
         require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
@@ -166,19 +170,54 @@ def is_early_count(poll: dict[str, Any]) -> bool:
 
 
 def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
-    check_fields(action, COUNT_ACTION)
+    fields = dict(COUNT_ACTION)
+    if "sum" in action:
+        del fields["result"]
+        fields["sum"] = packed_array(64, 33)
+    check_fields(action, fields)
     poll = state.polls.get(action["poll"])
     require(poll is not None and poll["enact"] is None and poll["count_index"] == action["count_index"], "bad_action")
     assert poll is not None
-    now, early = state.time_ms, is_early_count(poll)
+    now, early, secret = state.time_ms, is_early_count(poll), secret_polls.get_secret(poll)
+    require(secret.get("step", "vote") == "vote", "bad_action")
     require(now >= poll["closes"] - (poll["late"] if early else 0), "bad_action")
     voters = get_voters(poll)
     bits = "".join(f"{byte:08b}" for byte in action["voted"])
     require(len(action["voted"]) == (len(voters) + 7) // 8 and "1" not in bits[len(voters) :], "wrong_shape")
-    voted = [voter for voter, bit in zip(voters, bits, strict=False) if bit == "1"]
+    voted = list_voted(poll, action["voted"])
     voted += [giver for giver, holder in poll["proxies"] if holder in voted and giver not in voted]
-    check_result(poll, action["result"], len(voted))
-    number, _, has_result, chosen, _ = action["result"]
+    require(("sum" in action) == bool(secret), "wrong_count")
+    if not secret:
+        check_result(poll, action["result"], len(voted))
+        conclude_count(state, action["poll"], voted, action["result"][2], action["result"][3])
+    elif len(voted) < get_quorum(poll):
+        require(not action["sum"], "wrong_count")
+        conclude_count(state, action["poll"], voted, False, [])
+    else:
+        require(len(action["sum"]) == 64 * (1 + len(secret_polls.list_answers(poll))), "wrong_count")
+        copied = {name: action[name] for name in ("ballots", "voted", "sum")}
+        secret_polls.update_secret(poll, step="decrypt", deadline=now + state.get_number("decryption_ms"), **copied)
+
+
+def list_voted(poll: dict[str, Any], bitmap: bytes) -> list[bytes]:
+    bits = "".join(f"{byte:08b}" for byte in bitmap)
+    return [voter for voter, bit in zip(get_voters(poll), bits, strict=False) if bit == "1"]
+
+
+def end_trustee_step(state: ReferenceState, action: dict[str, Any]) -> None:
+    choices = secret_polls.end_step(state, action)
+    if choices is not None:
+        poll = state.polls[action["poll"]]
+        result = tally_choices(get_question(poll), choices)
+        voted = list_voted(poll, secret_polls.get_secret(poll)["voted"])
+        conclude_count(state, action["poll"], voted, result["passed"], result["chosen"])
+
+
+def conclude_count(
+    state: ReferenceState, poll_id: bytes, voted: list[bytes], has_result: bool, chosen: list[int]
+) -> None:
+    poll, now, number = state.polls[poll_id], state.time_ms, len(voted)
+    voters, early = get_voters(poll), is_early_count(poll)
     reached = number >= get_quorum(poll)
     passed = reached and has_result
     before, poll["lead"] = poll["lead"], [reached, passed, chosen, number]
@@ -194,7 +233,7 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
         return
     record_absences(state, voters, voted)
     if not passed:
-        state.close_poll(action["poll"], "rejected" if reached else "no_quorum")
+        state.close_poll(poll_id, "rejected" if reached else "no_quorum")
         return
     poll.update(enact=now + poll["rule"][4], chosen=chosen)
     effect = get_proposal(poll)["effect"]

@@ -159,7 +159,7 @@ def update_proxies(state: ReferenceState) -> None:
             continue
         impartial = [voter for voter in get_voters(poll) if voter != poll["interested"]]
         pairs: list[list[bytes]] = []
-        for giver, holder in [] if get_proposal(poll).get("secret") else list_valid_proxies(state):
+        for giver, holder in [] if poll["secret"] else list_valid_proxies(state):
             has_room = sum(pair[1] == holder for pair in pairs) < state.get_number("max_proxies")
             if has_room and giver in impartial and holder in impartial and state.proxies[giver][2] >= poll["closes"]:
                 pairs.append([giver, holder])

@@ -79,6 +79,8 @@ NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "teller_silence_ms": (7 * DAY, 4000, 366 * DAY, 0, "charter"),
     "member_silence_ms": (30 * DAY, 4000, 3660 * DAY, 0, "charter"),
     "ballot_grace_ms": (30_000, 0, DAY, 0, "charter"),
+    "trustee_step_ms": (DAY // 4, 1000, 7 * DAY, 0, "charter"),
+    "decryption_ms": (14 * DAY, 1000, 90 * DAY, 0, "charter"),
     "rank_title": (60, 0, 100, 0, "number"),
     "rank_subject": (40, 0, 100, 0, "number"),
     "rank_label": (30, 0, 100, 0, "number"),
@@ -100,12 +102,17 @@ QUOTAS = {
 for _name, (_active, _applicant, _low, _high) in QUOTAS.items():
     NUMERIC_PARAMETERS[f"quota_active_{_name}"] = (_active, _low, _high, 0, "number")
     NUMERIC_PARAMETERS[f"quota_applicant_{_name}"] = (_applicant, _low, _high, 0, "number")
-CHOICE_PARAMETERS = {
+CHOICE_PARAMETERS: dict[str, tuple[str, ...]] = {
     "admission": ("invitation", "vote"),
     "delivery_split": ("proportional", "shapley"),
     "recuse_payee": ("yes", "no"),
     "recuse_subject": ("yes", "no"),
 }
+for _name in DEFAULT_RULES:  # The first choice is the default.
+    _first, _second = (
+        ("optional", "default") if _name in ("ordinary", "number", "spending", "charter") else ("default", "optional")
+    )
+    CHOICE_PARAMETERS[f"secret_{_name}"] = (_first, _second, "required")
 
 
 def check_policy_value(value: Any) -> None:
@@ -164,7 +171,7 @@ POLL_FIELDS = (
         "count_index",
         "lead",
     ),
-    *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies"),
+    *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies", "secret"),
 )
 StateRow = dict[str, Any]
 

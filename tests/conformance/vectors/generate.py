@@ -31,6 +31,7 @@ from tests.conformance.vectors import (
     orders,
     procedure,
     proposals,
+    secret_polls,
     state_proofs,
     treasury,
     tunnel,
@@ -81,6 +82,11 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
     "tally_methods": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
+    "secret_polls": (
+        "secret-ballots.md 2",
+        "when a poll is secret, and its trustees' steps",
+        secret_polls.build_secret_poll_vectors,
+    ),
     "belenios": (
         "secret-ballots.md, Cryptography",
         "key generation, encrypted ballots and decryption",

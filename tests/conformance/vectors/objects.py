@@ -505,6 +505,7 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
         "base": make_bytes("other list", 32),
         "removed_ids": b"",
     },
+    "trustee": {"poll": PROPOSAL_ID, "attempt": 0, "step": "keys", "data": bytes(64)},
     "exhibit": {"poll": PROPOSAL_ID, "count_index": 1, "part": 0, "ballots": [bytes(65)]},
 }
 # kind -> field -> (value, expected verdict)
@@ -549,6 +550,8 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
             ([33], "out_of_range"),
             ([0] * 33, "out_of_range"),
             (["yes"], "wrong_shape"),
+            (b"encrypted", "ok"),
+            (b"", "out_of_range"),
             (True, "wrong_shape"),
             (None, "wrong_shape"),
         ],
@@ -623,6 +626,12 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "ids": [(bytes(33), "wrong_shape"), (bytes(501 * 32), "out_of_range"), (bytes(500 * 32), "ok"), (b"", "ok")],
         "base": [(None, "wrong_shape")],
         "removed_ids": [([], "wrong_shape"), (bytes(501 * 32), "out_of_range")],
+    },
+    "trustee": {
+        "poll": [(bytes(31), "wrong_shape")],
+        "attempt": [(-1, "out_of_range")],
+        "step": [("vote", "out_of_range")],
+        "data": [(b"", "out_of_range")],
     },
     "exhibit": {
         "poll": [(bytes(31), "wrong_shape")],

@@ -1126,6 +1126,62 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/crypto/belenios/key_generation.py",
+        (
+            "        return self.size // 2 + 1",
+            "        return 2",
+            "unit/governance/test_secret_polls.py::test_fewer_than_threshold_databases_and_all_traffic_reveal_no_ballot",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/ingest/pipeline.py",
+        (
+            "        statement_rules.verify_proofs(statement, membership.roster)\n",
+            "",
+            "unit/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/secret_ballots/trustees.py",
+        (
+            "elections.sum_ballots(self.poll, ballots) != self.secret.encrypted_sum",
+            "False",
+            "unit/protocol/governance/test_secret_ballots.py::test_trustee_decrypts_only_the_sum_that_it_has_computed",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/actions/poll_lifecycle.py",
+        (
+            "has_quorum = len(voters) >= poll.quorum",
+            "has_quorum = True",
+            "unit/protocol/governance/test_secret_ballots.py::test_count_without_quorum_has_no_sum_and_reopens",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/secret_ballots/trustees.py",
+        (
+            "complaint := key_generation.find_complaint(*arguments)",
+            "complaint := None",
+            "unit/governance/test_secret_polls.py::test_trustee_who_deals_a_false_share_is_excluded",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            "not self.trustee_service.can_accept(ctx, action)",
+            "False",
+            "unit/governance/test_secret_polls.py::test_tellers_refuse_false_totals",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/trustee_secrets.py",
+        (
+            "if len(needed) < len(secrets):",
+            "if False:",
+            "unit/governance/test_secret_polls.py::test_nothing_is_decrypted_without_a_quorum",
+        ),
+    ),
+    *_in_file(
         "coopnode/core/consensus/own_ballots.py",
         (
             "        if ballot.statement.signed.to_bytes() in returned:",

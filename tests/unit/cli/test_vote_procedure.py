@@ -128,7 +128,8 @@ def test_candidate_with_one_for_and_four_against_is_not_elected(net: InMemoryCoo
 
 def test_nomination_acceptance_and_resignation(net: InMemoryCoop, members: Members) -> None:
     anna, bert, carl, dora, emil = members
-    poll = propose(anna, "Board", "--elect", "board", "--candidate", "bert", "--seats", "2", "--opens", "1m")
+    options = ("--seats", "2", "--opens", "1m", "--no-secret")
+    poll = propose(anna, "Board", "--elect", "board", "--candidate", "bert", *options)
     for nominee in ("carl", "dora"):
         emil.run_ok("vote", "nominate", poll, nominee)
     assert "You are nominated in “Board”" in list_notices(net, "carl")

@@ -28,7 +28,7 @@ YEAR = "2027"
 
 def elect_treasurer(net: InMemoryCoop, name: str) -> None:
     effect = {"kind": "elect", "office": "treasurer", "candidates": [name], "term_ms": 30 * DAY_MS}
-    run_poll(net, dict.fromkeys(FIVE, name), effect=effect)
+    run_poll(net, dict.fromkeys(FIVE, name), effect=effect, secret=False)
 
 
 @pytest.fixture

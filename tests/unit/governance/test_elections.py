@@ -77,7 +77,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     publish_names(net)
     latest = max(NINE, key=lambda name: net[name].member_id)
     effect = {"kind": "elect", "office": "tellers", "candidates": [latest], "term_ms": 40 * DAY_MS}
-    run_poll(net, dict.fromkeys(NINE, latest), effect=effect)
+    run_poll(net, dict.fromkeys(NINE, latest), effect=effect, secret=False)
     view = net.run_operation("anna", rpc(GetTellers))
     assert [teller["name"] for teller in view["tellers"] if teller["elected"]] == [latest]
     assert (view["elected_until_ms"], view["warning"]) == (get_coop_state(net).elected_until_ms, None)
@@ -91,7 +91,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("term_ending", True)
     context.write(mark_reminder_sent, context, reminder.notification_id)
     assert context.database.read(get_due_reminders, context, "http://anna.test") == []
-    open_poll(net, effect=effect, window_ms=DAY_MS)
+    open_poll(net, effect=effect, window_ms=DAY_MS, secret=False)
     assert net.run_operation("anna", rpc(GetTellers))["warning"] is None, "an election is in progress"
 
     net.clock.tick(30 * 24 * 60)

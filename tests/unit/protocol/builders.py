@@ -32,6 +32,7 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.governance.visibility import is_about_person
 from coopnode.protocol.limits import CHUNK_ENTRIES
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement, TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
@@ -372,6 +373,8 @@ class CoopHarness:
             "hidden": False,
             "review_ms": 0,
         }
+        if "secret" in overrides or is_about_person(what):
+            fields["secret"] = False  # Most tests are about the effect, and cast open ballots.
         effect = {"kind": what} | {name: value for name, value in overrides.items() if name not in fields}
         fields |= {name: value for name, value in overrides.items() if name in fields}
         return self.sign_statement(proposer or self.first_active_member, statements.PROPOSAL, effect=effect, **fields)

@@ -12,7 +12,7 @@ from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import scheduled_effects
-from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle, procedure
+from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle, procedure, trustee_steps
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.state import CoopState
 
@@ -30,6 +30,7 @@ ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState
     "silent": membership_changes.apply_silent,
     "return": membership_changes.apply_teller_return,
     "reactivate": membership_changes.apply_reactivate,
+    "trustees": trustee_steps.apply_trustee_step,
     **dict.fromkeys(procedure.STATEMENT_HANDLERS, procedure.apply_procedure),
 }
 

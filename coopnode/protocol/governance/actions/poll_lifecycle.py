@@ -7,11 +7,12 @@ protocol/spec/voting.md.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol import validation
+from coopnode.protocol.crypto.belenios.ballots import CIPHERTEXT_BYTES
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import (
@@ -27,6 +28,8 @@ from coopnode.protocol.governance import (
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
+from coopnode.protocol.governance.secret_ballots import elections, secrecy
+from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.state import DORMANT, CoopState
 from coopnode.protocol.governance.statements import PROPOSAL, SECOND, SignedStatement
 from coopnode.protocol.governance.tally import CountResult
@@ -59,6 +62,9 @@ _COUNT: dict[str, validation.FieldValidator] = {
     ),
     "ballots": validation.binary(32),
     "voted": validation.blob(0, MAX_SIGNED_BYTES),
+}
+_SECRET_RESULT: dict[str, validation.FieldValidator] = {"sum": validation.packed_array(64, MAX_OPTIONS + 1)}
+_OPEN_RESULT: dict[str, validation.FieldValidator] = {
     "result": validation.tuple_of(
         ("voters", _NUMBER),
         ("abstain", _NUMBER),
@@ -139,7 +145,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         interested_id=interested_id,
     )
     tally.check_question(poll.question)
-    return poll
+    return secrecy.apply_secrecy(poll, state)
 
 
 def _check_can_propose(proposer: bytes, state: CoopState) -> None:
@@ -160,25 +166,65 @@ def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockCo
     Raises ProtocolError if the count is not due (bad_action), does not match the ballots (wrong_count), or includes an
     invalid ballot.
     """
-    validation.check_fields(action, _COUNT)
+    validation.check_fields(action, _COUNT | (_SECRET_RESULT if "sum" in action else _OPEN_RESULT))
     poll = state.polls.get(action["poll"])
     if poll is None or poll.due_ms is None or poll.count_index != action["count_index"]:
         raise ProtocolError(RejectionReason.BAD_ACTION, "no such count is due")
     if state.time_ms < poll.due_ms:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the poll is not due to be counted yet")
     voters = decode_voter_bitmap(action["voted"], poll)
+    if ("sum" in action) != (poll.secret is not None):
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "a secret poll's count has a sum, and any other a result")
+    ballots = block_context.get_ballots(action)
+    if poll.secret is not None:
+        return _apply_secret_count(action, ballots, voters, poll, state)
     result = decode_count_result(action["result"])
     participants = frozenset([*voters, *poll.get_represented(voters)])
     if result.voters != len(participants):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the number of voters does not match the voter bitmap")
     polls.check_count_plausible(result, poll)
-    ballots = block_context.get_ballots(action)
     if ballots is not None:
-        _recount(ballots, action["ballots"], voters, result, poll, state)
+        _recount(ballots, action, voters, poll, state)
+    return conclude_count(poll, result, participants, state)
+
+
+def _apply_secret_count(
+    action: dict[str, Any],
+    ballots: Sequence[SignedStatement] | None,
+    voters: list[bytes],
+    poll: PollState,
+    state: CoopState,
+) -> CoopState:
+    """Ask the trustees to decrypt the sum of a secret poll's ballots, but only if these make a quorum."""
+    has_quorum = len(voters) >= poll.quorum
+    if len(action["sum"]) != has_quorum * CIPHERTEXT_BYTES * elections.build_question(poll).ciphertext_count:
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the sum must fit the question, or be empty without a quorum")
+    if ballots is not None:
+        _recount(ballots, action, voters, poll, state)
+    if not has_quorum:
+        return conclude_count(poll, make_undecrypted_result(len(voters)), voters, state)
+    secret = replace(
+        poll.require_secret(),
+        step=SecretStep.DECRYPT,
+        deadline_ms=state.time_ms + parameters.get_int_parameter(state.policy, "decryption_ms"),
+        ballots_hash=action["ballots"],
+        voted=action["voted"],
+        encrypted_sum=action["sum"],
+    )
+    return state.with_poll(replace(poll, secret=secret))
+
+
+def make_undecrypted_result(voter_count: int) -> CountResult:
+    """Return the result of a secret count that is not decrypted, of which only the turnout is known."""
+    return CountResult(voter_count, 0, False, (), ())
+
+
+def conclude_count(poll: PollState, result: CountResult, voters: Iterable[bytes], state: CoopState) -> CoopState:
+    """Extend, reopen or decide a poll according to the official `result`, in which `voters` took part."""
     counted, status = polls.advance_poll(poll, PollTally(result, len(poll.voters), poll.quorum), state.time_ms)
     if status is None and counted.enact_at_ms is None:
         return state.with_poll(counted)
-    state = _record_participation(state, poll, participants)
+    state = _record_participation(state, poll, frozenset(voters))
     if status is not None:
         return state.with_outcome(counted, status)
     return suspend_pending_expulsion(counted, state.with_poll(counted))
@@ -200,8 +246,15 @@ def build_count_action(
         "lists": [list(entry) for entry in sorted(lists)],
         "ballots": ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)),
         "voted": bytes(bits),
-        "result": encode_count_result(tally.count_choices(poll.question, poll.list_choices(ballots))),
+        **_count_ballots(poll, ballots),
     }
+
+
+def _count_ballots(poll: PollState, ballots: Sequence[SignedStatement]) -> dict[str, Any]:
+    """Return the field of a count action that holds the result or, for a secret poll, the encrypted sum."""
+    if poll.secret is not None:
+        return {"sum": elections.sum_ballots(poll, ballots)}
+    return {"result": encode_count_result(tally.count_choices(poll.question, poll.list_choices(ballots)))}
 
 
 def encode_count_result(result: CountResult) -> list[Any]:
@@ -226,25 +279,29 @@ def decode_voter_bitmap(bits: bytes, poll: PollState) -> list[bytes]:
 
 
 def _recount(
-    ballots: Any, root: bytes, voters: list[bytes], result: CountResult, poll: PollState, state: CoopState
+    ballots: Sequence[SignedStatement], action: dict[str, Any], voters: list[bytes], poll: PollState, state: CoopState
 ) -> None:
     if (
-        ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) != root
+        ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) != action["ballots"]
         or [ballot.member_id for ballot in ballots] != voters
     ):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots do not match the count's hash or voter bitmap")
     for ballot in ballots:
         check_countable(ballot, poll, state)
-    if tally.count_choices(poll.question, poll.list_choices(ballots)) != result:
+    if len(elections.drop_shared_credentials(ballots)) < len(ballots):
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "two of the counted ballots share a credential")
+    if action | _count_ballots(poll, ballots) != action:
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots produce a different result")
 
 
 def check_countable(ballot: SignedStatement, poll: PollState, state: CoopState) -> None:
-    """Raise ProtocolError (not_entitled, wrong_choice, epoch_not_fenced) if the ballot cannot count.
+    """Raise ProtocolError (not_entitled, wrong_choice, superseded, epoch_not_fenced) if the ballot cannot count.
 
     Ballots signed with a key that was since replaced do not count, because the key may have been stolen.
     """
     polls.check_ballot(ballot, poll)
+    if poll.secret is not None:
+        elections.check_election(ballot, poll, state.coop_id)
     if ballot.epoch < state.members[ballot.member_id].epoch:
         raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "the voter's key has changed; cast the ballot again")
 

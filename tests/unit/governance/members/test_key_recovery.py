@@ -22,6 +22,7 @@ from tests.support.voting import (
     assert_chain_consistent,
     assert_quiescent,
     cast_ballots,
+    get_coop_state,
     get_poll,
     open_poll,
     sync_all,
@@ -54,8 +55,11 @@ def start_recovery(
 
 
 def propose_rekey(net: InMemoryCoop, claim: str) -> str:
-    """Propose a new key and return the poll ID."""
-    return open_poll(net, "bert", title="New key for Anna", effect={"kind": "rekey", "statement": claim})
+    """Propose a new key and return the poll ID once voting is open. The secret poll waits for a lost node at first."""
+    poll = open_poll(net, "bert", title="New key for Anna", effect={"kind": "rekey", "statement": claim})
+    while get_coop_state(net, "bert").polls[bytes.fromhex(poll)].due_ms is None:
+        advance_time(net, 1)
+    return poll
 
 
 def approve_poll(net: InMemoryCoop, poll: str, *voters: str) -> str:

@@ -7,14 +7,19 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, cast
 
 import pytest
+from yarl import URL
 
+from coopnode.core.consensus.trustees import TrusteeService, load_counted_ballots
 from coopnode.governance import audit
+from coopnode.node import secret_polls
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.protocol.encoding import encode
 from coopnode.web.api import chain_and_joining
+from tests.support.lying_trustee import make_liar
 from tests.support.members import InMemoryCoop, MemberNode
-from tests.support.voting import run_poll, sync_all
+from tests.support.network import wait_until
+from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
 
 FIVE = ("anna", "bert", "cora", "dora", "emil")
 
@@ -24,16 +29,23 @@ class FakeBallotFetcher:
 
     def __init__(self, own: MemberNode, other: MemberNode, spoil: Callable[[list[Any]], Any]) -> None:
         self._own, self._other, self._tamper = own, other, spoil
+        self.context = own.context
 
     async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:
         yield self._fetch
 
     async def _fetch(self, path: str) -> bytes | None:
-        poll, _, after = path.rpartition("/")[2].partition("?after=")
+        url = URL(path)
         response = self._other.context.database.read(
-            chain_and_joining._read_ballots, bytes.fromhex(poll), bytes.fromhex(after)
+            chain_and_joining._read_ballots,
+            bytes.fromhex(url.name),
+            url.query["kind"],
+            bytes.fromhex(url.query["after"]),
         )
         return encode(self._tamper(response))
+
+    async def read(self, function: Callable[..., Any], *args: Any) -> Any:
+        return self._own.context.database.read(function, *args)
 
     async def write(self, function: Callable[..., Any], *args: Any) -> Any:
         return self._own.context.write(function, *args)
@@ -70,3 +82,27 @@ def test_new_member_recounts_with_fetched_ballots(net: InMemoryCoop, spoil: Any,
 def test_ballots_are_fetched_in_batches(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(chain_and_joining, "MAX_ITEMS", 2)
     test_new_member_recounts_with_fetched_ballots(net, lambda response: response, True)
+
+
+async def test_trustee_who_missed_the_count_fetches_the_ballots_and_decrypts(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    net.create_coop(*FIVE)
+    poll = open_poll(net, secret=True)
+    liar_ids = {net[name].member_id for name in FIVE[:2]}
+    monkeypatch.setattr(TrusteeService, "make_message", make_liar(lambda _, own_id: own_id in liar_ids))
+    net.offline = {"emil"}
+    cast_ballots(net, poll, anna="yes")
+    advance_time(net)
+    net.offline = set()
+    sync_all(net)
+    assert get_poll(net, poll)["state"] == "counting"
+
+    fetcher: Any = FakeBallotFetcher(net["emil"], net["anna"], lambda answer: answer)
+    monkeypatch.setattr(secret_polls, "CHECK_INTERVAL_S", 0.01)
+    catch_up = asyncio.create_task(secret_polls.run_trustee_catch_up(fetcher, fetcher))
+    state = get_coop_state(net).polls[bytes.fromhex(poll)]
+    await wait_until(lambda: net["emil"].context.database.read(load_counted_ballots, state) is not None)
+    catch_up.cancel()
+    advance_time(net, 1)
+    assert get_poll(net, poll)["state"] == "enacted"

@@ -64,6 +64,7 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
         "count": 2,
         "ids": bytes(64),
     },
+    "trustee": {"poll": HASH, "attempt": 0, "step": "keys", "data": bytes(64)},
     "exhibit": {"poll": HASH, "count_index": 0, "part": 0, "ballots": [bytes(65)]},
     "comment": {"proposal": HASH, "number": 0, "text": "Why not\nrepair it?"},
     "outcome": {"proposal": HASH, "text": "It has come."},
