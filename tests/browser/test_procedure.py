@@ -20,6 +20,12 @@ def get_state(node: RunningNode) -> CoopState:
     return node.node.context.require_membership().roster
 
 
+async def submit(page: Page, button: str) -> None:
+    """Click a button and wait for the next page, which a reload would otherwise interrupt."""
+    async with page.expect_navigation():
+        await page.get_by_role("button", name=button, exact=True).click()
+
+
 async def capture(page: Page, name: str) -> None:
     """Reload the page, save it at two widths and check that it fits both."""
     await page.reload()
@@ -37,11 +43,11 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     await page.get_by_label("Member who receives").select_option(label="Bert's Household")
     await page.get_by_text("Voting settings").click()
     await page.get_by_label("Voting opens").fill(f"{datetime.now(UTC).date() + timedelta(3)}T18:00")
-    await page.get_by_role("button", name="Submit proposal").click()
+    await submit(page, "Submit proposal")
     await expect(page.get_by_role("alert")).to_contain_text("has no time zone")
     await page.screenshot(path=SCREENSHOT_DIR / "procedure-dates.png", full_page=True)
     await page.get_by_label("Time zone").fill("Asia/Tokyo")
-    await page.get_by_role("button", name="Submit proposal").click()
+    await submit(page, "Submit proposal")
     await wait_until(lambda: bool(get_state(shop).polls and get_state(peer_node).polls))
     (poll_id,) = get_state(shop).polls
     await page.goto(f"{shop.url}/votes/{poll_id.hex()}")
@@ -49,9 +55,10 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     await expect(page.get_by_text("Both must vote yes").first).to_be_visible()
 
     await page.get_by_role("link", name="Move an amendment").click()
+    await page.wait_for_url("**/amend")
     await capture(page, "amendment-form")
     await page.get_by_label("Amount").fill("700")
-    await page.get_by_role("button", name="Submit amendment").click()
+    await submit(page, "Submit amendment")
     await wait_until(lambda: get_state(peer_node).polls[poll_id].revisions.version == 1)
     await wait_until(lambda: get_state(shop).polls[poll_id].revisions.version == 1)
     await peer_node.perform(rpc(AmendProposal), proposal=poll_id.hex(), text="A used one.")
@@ -60,7 +67,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     )
     await capture(page, "amendments")
     await expect(page.locator("ins").first).to_contain_text("700")
-    await page.get_by_role("button", name="Support this amendment").click()
+    await submit(page, "Support this amendment")
     await wait_until(lambda: bool(get_state(shop).polls[poll_id].revisions.base_id))
     await page.reload()
     await expect(page.get_by_text("Withdraw your proposal")).to_have_count(0)
@@ -71,7 +78,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     await wait_until(lambda: len(get_state(shop).polls) == 2)
     await page.goto(f"{shop.url}/votes/{other['id']}")
     await page.get_by_text("Withdraw your proposal").click()
-    await page.get_by_role("button", name="Withdraw proposal").click()
+    await submit(page, "Withdraw proposal")
     await wait_until(lambda: bool(get_state(shop).outcomes))
     await page.reload()
     await expect(page.get_by_text("Withdrawn", exact=True)).to_be_visible()
@@ -88,15 +95,15 @@ async def test_member_nominates_votes_against_and_gives_proxy(
     await page.goto(f"{shop.url}/votes/{later['id']}")
     await capture(page, "candidates")
     await page.get_by_label("Another candidate").select_option(label="Bert's Household")
-    await page.get_by_role("button", name="Nominate", exact=True).click()
-    await page.get_by_role("button", name="Accept nomination").click()
+    await submit(page, "Nominate")
+    await submit(page, "Accept nomination")
     later_id = bytes.fromhex(later["id"])
     await wait_until(lambda: get_state(shop).polls[later_id].question.accepted == frozenset({0}))
     await wait_until(lambda: get_state(shop).polls[later_id].question.option_count == 2)
 
     await page.goto(f"{shop.url}/votes/{now['id']}")
     await page.get_by_label("Vote against every candidate").check()
-    await page.get_by_role("button", name="Submit vote").click()
+    await submit(page, "Submit vote")
     await expect(page.get_by_role("button", name="Change vote")).to_be_visible()
     await expect(page.get_by_label("Vote against every candidate")).to_be_checked()
     assert (await shop.perform(rpc(GetProposal), proposal=now["id"]))["own_ballot"]["choice"] == [1]
@@ -104,10 +111,11 @@ async def test_member_nominates_votes_against_and_gives_proxy(
 
     await page.goto(f"{shop.url}/votes")
     await page.get_by_role("link", name="Your proxy and offices").click()
+    await page.wait_for_url("**/admin/proxy")
     await capture(page, "proxy")
     await page.get_by_label("Member", exact=True).select_option(label="Bert's Household")
-    await page.get_by_role("button", name="Give proxy").click()
+    await submit(page, "Give proxy")
     await wait_until(lambda: bool(get_state(shop).proxies))
     await page.reload()
-    await page.get_by_role("button", name="Revoke proxy").click()
+    await submit(page, "Revoke proxy")
     await wait_until(lambda: get_state(shop).proxies[shop.node.context.member_id].holder_id is None)
