@@ -68,7 +68,7 @@ def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> Pol
         raise NodeError("This is possible once the proposal is seconded and recorded, until voting opens.")
     if stage == "withdrawn":
         raise NodeError("This proposal has been withdrawn.")
-    if stage != "notice":
+    if stage != "notice" or context.require_membership().roster.polls[poll_id].opens_at_ms <= context.env.now_ms():
         raise NodeError("This was only possible until voting opened. Submit a new proposal instead.")
     return context.require_membership().roster.polls[poll_id]
 

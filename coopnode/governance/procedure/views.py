@@ -37,7 +37,8 @@ def serialize_procedure(
     stage, poll = governance.get_state(poll_id), context.require_membership().roster.polls.get(poll_id)
     if poll is None and poll_id in governance.chain.last_tallies:
         poll = governance.chain.last_tallies[poll_id][1].poll
-    in_notice = poll if stage == "notice" else None
+    # A secret poll can still be waiting for its key after the notice period.
+    in_notice = poll if stage == "notice" and poll and context.env.now_ms() < poll.opens_at_ms else None
     is_controller = in_notice is not None and in_notice.is_controlled_by(member_id)
     is_voter = in_notice is not None and member_id in in_notice.electorate
     kind, candidates = proposal.fields["effect"]["kind"], tuple(_iter_candidates(governance, poll))
