@@ -98,7 +98,7 @@ def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryC
     run_poll(four_members, YES, effect={"kind": "expel", "member": dora})
     texts = get_entry_texts(read_minutes(four_members))
     assert texts[-4:] == [
-        "'Open on Mondays?': 4 yes, 0 no. 4 of 4 voted; quorum of 1 reached. Passed.",
+        "'Open on Mondays?': 3 yes, 0 no. 3 of 3 voted; quorum of 1 reached. Passed.",
         "Took effect: 'Open on Mondays?'.",
         "dora is expelled.",
         texts[-1],
@@ -158,7 +158,8 @@ def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:
     cast_ballots(four_members, poll, anna=[1, 0], bert=[1, 0], carl=[0, 1], dora="abstain")
     advance_time(four_members)
     texts = get_entry_texts(read_minutes(four_members)[-1:])
-    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, carl 0, 1 abstained; selected: bert, anna. ")
+    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, carl 0, 1 abstained; selected: bert, anna; ")
+    assert "carl lacks support: 0 for, 0 against. " in texts[0]
     assert {"anna takes office: board, until then.", "bert takes office: board, until then."} <= set(texts)
     advance_time(four_members, 20)
     run_poll(four_members, YES)
