@@ -7,7 +7,8 @@ state and single entries can be proved. See protocol/spec/consensus.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+import hashlib
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from heapq import nsmallest
@@ -39,6 +40,7 @@ CURRENT_STATUSES = frozenset({ACTIVE, NEWCOMER, ASSOCIATE, DORMANT})
 
 MAX_MEMBERS_ALL_TELLERS = 6
 TELLER_SEATS = (4, 7, 10, 13)
+ABSENCES_KEY = b"absences"
 
 
 @dataclass(frozen=True)
@@ -58,7 +60,10 @@ class MemberEntry:
     since_ms: int
     """Time of admission or reinstatement."""
     absent_since_ms: int = 0
-    """Closing time of the first poll missed since the member last voted; 0 if they voted in the latest."""
+    """Closing time of the first poll missed since the member last voted; 0 if they voted in the latest.
+
+    For members only, so it is hashed under ABSENCES_KEY and not in this entry's `row`.
+    """
     suspended_until_ms: int = 0
     """Until then the member cannot sell or vote but can still publish signed statements; 0 if not suspended."""
     fault_slot: int = 0
@@ -84,9 +89,7 @@ class MemberEntry:
     def row(self) -> tuple[bytes, bytes]:
         """The entry's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.status, self.key, self.epoch, self.identity_id, self.sponsor, self.since_slot, self.since_ms]
-        return b"member/" + self.member_id, encode(
-            [*value, self.absent_since_ms, self.suspended_until_ms, self.fault_slot, self.ready_ms]
-        )
+        return b"member/" + self.member_id, encode([*value, self.suspended_until_ms, self.fault_slot, self.ready_ms])
 
 
 @dataclass(frozen=True)
@@ -180,6 +183,12 @@ class MemberRoster(dict[bytes, MemberEntry]):
         return tuple(entry for entry in self.values() if entry.suspended_until_ms)
 
     @cached_property
+    def absences(self) -> bytes:
+        """Each absent member's ID followed by their `absent_since_ms` in 8 bytes, in order of ID."""
+        absent = sorted((entry.member_id, entry.absent_since_ms) for entry in self.values() if entry.absent_since_ms)
+        return b"".join(member_id + since_ms.to_bytes(8, "big") for member_id, since_ms in absent)
+
+    @cached_property
     def second_member_since_ms(self) -> int:
         """When the co-op's second member was admitted, or the first if there has only been one."""
         return nsmallest(2, (entry.since_ms for entry in self.values()))[-1]
@@ -221,6 +230,8 @@ class CoopState:
     """By giver ID."""
     resignations: Mapping[tuple[bytes, str], tuple[int, ...]] = field(default_factory=dict)
     """(member ID, office) -> the times at which the member resigned from it."""
+    absence_salt: bytes = field(default=b"", compare=False)
+    """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
@@ -375,8 +386,10 @@ class CoopState:
                     changes[entry[: trie.HASH_BYTES]] = entry
             for key in previous.keys() - current.keys():
                 changes[trie.make_entry(*encode_row(key, previous[key]))[: trie.HASH_BYTES]] = None
-        entry = trie.make_entry(*self._tellers_row())
-        changes[entry[: trie.HASH_BYTES]] = entry
+        changes[hashlib.sha256(ABSENCES_KEY).digest()] = None
+        for row in self._iter_single_rows():
+            entry = trie.make_entry(*row)
+            changes[entry[: trie.HASH_BYTES]] = entry
         hashed = StateHashCache(tables, self.hashed.tree.with_changes(changes))
         object.__setattr__(self, "hashed", hashed)  # Inherited by derived states.
         return hashed.tree.hash
@@ -385,12 +398,14 @@ class CoopState:
         """Return all (key, value) entries of the state, from which it can be hashed or restored."""
         tables = [(encode_row, getattr(self, name)) for name, encode_row in _TABLE_ENCODERS.items()]
         return [
-            self._tellers_row(),
+            *self._iter_single_rows(),
             *(encode_row(key, value) for encode_row, table in tables for key, value in table.items()),
         ]
 
-    def _tellers_row(self) -> tuple[bytes, bytes]:
-        return b"tellers", encode([self.teller_epoch, list(self.tellers), list(self.elected), self.elected_until_ms])
+    def _iter_single_rows(self) -> Iterator[tuple[bytes, bytes]]:
+        yield b"tellers", encode([self.teller_epoch, list(self.tellers), list(self.elected), self.elected_until_ms])
+        if self.members.absences:
+            yield ABSENCES_KEY, encode([self.absence_salt, self.members.absences])
 
 
 _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {

@@ -7,6 +7,7 @@ state hash before they are parsed. See protocol/spec/consensus.md.
 from __future__ import annotations
 
 import hashlib
+import struct
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -21,6 +22,7 @@ from coopnode.protocol.governance.polls import InterimResult, PollResult, PollSt
 from coopnode.protocol.governance.revisions import parse_revisions, revise_proposal
 from coopnode.protocol.governance.secret_ballots.progress import parse_progress
 from coopnode.protocol.governance.state import (
+    ABSENCES_KEY,
     AttestationEntry,
     CoopState,
     MemberEntry,
@@ -81,6 +83,8 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
     by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
     values = {key: decode(data, len(data)) for key, data in encoded.items()}
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")
+    absence_salt, packed = values.pop(ABSENCES_KEY, (b"", b""))
+    absences = dict(struct.iter_unpack(f">{MEMBER_ID_BYTES}sQ", packed))
     for key, value in values.items():
         kind, _, rest = key.partition(b"/")
         by_kind[kind.decode()][rest] = value
@@ -91,7 +95,9 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
         block_id=block.block_id,
         time_ms=block.time_ms,
         teller_epoch=teller_epoch,
-        members=MemberRoster((key, parse_member_entry(key, value)) for key, value in by_kind["member"].items()),
+        members=MemberRoster(
+            (key, parse_member_entry(key, value, absences.get(key, 0))) for key, value in by_kind["member"].items()
+        ),
         policy_entries={key.decode(): PolicyEntry(*value) for key, value in by_kind["policy"].items()},
         charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
         elected=tuple(elected),
@@ -114,13 +120,16 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
             (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
             for key, value in by_kind["resigned"].items()
         },
+        absence_salt=absence_salt,
     )
 
 
-def parse_member_entry(member_id: bytes, row: list[Any]) -> MemberEntry:
+def parse_member_entry(member_id: bytes, row: list[Any], absent_since_ms: int = 0) -> MemberEntry:
     """Return a roster entry from its decoded state value."""
-    status, key, epoch, identity_id, *rest = row
-    return MemberEntry(member_id, status, identity_id, key, epoch, *rest)
+    status, key, epoch, identity_id, sponsor, since_slot, since_ms, *rest = row
+    return MemberEntry(
+        member_id, status, identity_id, key, epoch, sponsor, since_slot, since_ms, absent_since_ms, *rest
+    )
 
 
 def _parse_outcome(poll_id: bytes, row: list[Any]) -> PollOutcome:

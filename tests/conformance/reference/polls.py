@@ -232,6 +232,7 @@ def conclude_count(
         poll.update(reopened=True, closes=now + poll["closes"] - poll["opens"])
         return
     record_absences(state, voters, voted)
+    state.absence_salt = poll["proposal"][:16]
     if not passed:
         state.close_poll(poll_id, "rejected" if reached else "no_quorum")
         return

@@ -156,6 +156,7 @@ MEMBER_FIELDS = (
     "fault",
     "ready_ms",
 )
+PUBLIC_MEMBER_FIELDS = tuple(name for name in MEMBER_FIELDS if name != "absent_ms")
 POLL_FIELDS = (
     *(
         "proposal",
@@ -185,6 +186,7 @@ class ReferenceState:
         self.teller_epoch = 0
         self.elected: list[bytes] = []
         self.elected_until = 0
+        self.absence_salt = b""
         self.members: dict[bytes, StateRow] = {}
         self.policy: dict[str, list[Any]] = {}
         self.charter: dict[str, list[Any]] = {}
@@ -211,8 +213,14 @@ class ReferenceState:
             b"tellers": [self.teller_epoch, self.tellers(), self.elected, self.elected_until if self.elected else 0]
         }
         out |= {
-            b"member/" + item: [member_row[name] for name in MEMBER_FIELDS] for item, member_row in self.members.items()
+            b"member/" + item: [member_row[name] for name in PUBLIC_MEMBER_FIELDS]
+            for item, member_row in self.members.items()
         }
+        absent = sorted(
+            item + row["absent_ms"].to_bytes(8, "big") for item, row in self.members.items() if row["absent_ms"]
+        )
+        if absent:
+            out[b"absences"] = [self.absence_salt, b"".join(absent)]
         out |= {b"policy/" + name.encode(): value for name, value in self.policy.items()}
         out |= {b"charter/" + name.encode(): rule for name, rule in self.charter.items()}
         for name, holders in self.offices.items():
@@ -233,13 +241,18 @@ class ReferenceState:
         return summarize_trie(pairs)[2]
 
     def read_rows(self, rows: list[list[str]]) -> None:
-        for key, value in ((unhex(key), decode_canonical(unhex(value), 2**30)) for key, value in rows):
+        values = {unhex(key): decode_canonical(unhex(value), 2**30) for key, value in rows}
+        self.absence_salt, packed = values.pop(b"absences", [b"", b""])
+        absent = {packed[i : i + 20]: int.from_bytes(packed[i + 20 : i + 28], "big") for i in range(0, len(packed), 28)}
+        for key, value in values.items():
             kind, _, rest = key.partition(b"/")
             match kind:
                 case b"tellers":
                     self.teller_epoch, _, self.elected, self.elected_until = value
                 case b"member":
-                    self.members[rest] = dict(zip(MEMBER_FIELDS, value, strict=True))
+                    self.members[rest] = dict(
+                        zip(PUBLIC_MEMBER_FIELDS, value, strict=True), absent_ms=absent.get(rest, 0)
+                    )
                 case b"policy":
                     self.policy[rest.decode()] = value
                 case b"charter":

@@ -262,7 +262,9 @@ async def test_peer_endpoints_serve_members_business_only_to_members(
         monkeypatch.setattr(peer_client, "MEMBERS_ONLY_PATHS", ())
         anonymous = await crawl_tunnel(node, net["carl"].context, paths)
 
-    assert net["applicant"].context.require_membership().roster.members == get_coop_state(net).members
+    preview, roster = net["applicant"].context.require_membership().roster, get_coop_state(net)
+    assert (preview.current, preview.members.absences) == (roster.current, b"")
+    assert roster.members.absences, "Carl missed the vote on his suspension"
     accusations = {marker.encode() for marker in planted.markers if marker.endswith("accusation")}
     for bodies in found.pop("carl"):  # the accused, while suspended
         assert find_secrets(accusations, bodies).keys() == accusations

@@ -337,4 +337,5 @@ def _record_participation(state: CoopState, poll: PollState, voters: frozenset[b
             dormant.append(entry.without_readiness(state.slot, DORMANT))
     if len(dormant) < len(state.active):
         changed += dormant
-    return state.with_members(changed)
+    # Only members know the proposal's signature, and every node derives the same salt from it.
+    return replace(state.with_members(changed), absence_salt=poll.proposal.signed.signature[:16])

@@ -138,7 +138,7 @@ export function buildGenesisEntries(genesis) {
   const { founders, founderStatements, time_ms: timeMs } = genesis;
   const members = founders.map((founder, index) => {
     const { key, epoch, id } = founderStatements[index];
-    return [concatBytes(encodeUtf8("member/"), founder), ["active", key, epoch, id, null, 0, timeMs, 0, 0, 0, timeMs]];
+    return [concatBytes(encodeUtf8("member/"), founder), ["active", key, epoch, id, null, 0, timeMs, 0, 0, timeMs]];
   });
   const parameters = Array.from(genesis.policy, ([name, value]) => [encodeUtf8(`policy/${name}`), [value, 0, timeMs]]);
   const pollRules = Object.entries(DEFAULT_POLL_RULES).map(([name, defaultRule]) => [

@@ -44,7 +44,6 @@ const MEMBER_ENTRY_FIELDS = {
   sponsor: nullable(validateMemberId),
   sinceSlot: integer(0, MAX_EPOCH),
   sinceMs: integer(0, MAX_MS),
-  absentSinceMs: integer(0, MAX_MS),
   suspendedUntilMs: integer(0, MAX_MS),
   faultSlot: integer(0, MAX_EPOCH),
   readyMs: nullable(integer(0, MAX_MS)),

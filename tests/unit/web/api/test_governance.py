@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -134,7 +135,8 @@ async def test_state_proofs_verify_against_the_coop_id(four_members: InMemoryCoo
             return state_proofs.verify_state_proof(await response.read(), membership.coop_id)
 
     async with serve_member(four_members) as node:
-        assert (await fetch_proof(node, f"member/{bert.hex()}")).get_member(bert) == membership.roster.members[bert]
+        public_entry = replace(membership.roster.members[bert], absent_since_ms=0)
+        assert (await fetch_proof(node, f"member/{bert.hex()}")).get_member(bert) == public_entry
         assert (await fetch_proof(node, f"member/{unknown_id.hex()}")).get_member(unknown_id) is None
         fee = await fetch_proof(node, "policy/fee_bp")
         assert (fee.slot, fee.get_policy_entry("fee_bp")) == (
