@@ -15,6 +15,7 @@ from benchmarks.databases import benchmark_databases
 from benchmarks.governance import benchmark_governance
 from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search, benchmark_in_process_search
 from benchmarks.invoices import benchmark_invoices
+from benchmarks.key_generation import benchmark_key_generation
 from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
 from benchmarks.orders import benchmark_orders
@@ -25,6 +26,7 @@ from benchmarks.replication import measure_replication
 from benchmarks.resource_usage import benchmark_resource_usage
 from benchmarks.results import BenchmarkResult, format_table, save_json
 from benchmarks.search import benchmark_search
+from benchmarks.secret_ballots import benchmark_secret_ballots
 from benchmarks.shopping_lists import benchmark_shopping_lists
 from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
 from benchmarks.treasury import benchmark_treasury
@@ -121,6 +123,8 @@ def build_suites(
         "invoices": benchmark_invoices,
         "treasury": lambda: benchmark_treasury(large_count),
         "governance": lambda: benchmark_governance(years),
+        "secret-ballots": benchmark_secret_ballots,
+        "key-generation": benchmark_key_generation,
         "quota-flood": benchmark_quota_flood,
         "head-verification": microbenchmarks.benchmark_head_verification,
         "record-verification": microbenchmarks.benchmark_record_verification,

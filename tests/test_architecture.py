@@ -25,6 +25,7 @@ PROTOCOL_IMPORTS = {
     "coopnode",
     "cryptography",
     "msgpack",
+    "nacl",
     "__future__",
     "base64",
     "binascii",
@@ -39,6 +40,7 @@ PROTOCOL_IMPORTS = {
     "heapq",
     "hmac",
     "itertools",
+    "json",
     "math",
     "re",
     "typing",
@@ -57,6 +59,7 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "yarl",
 }
 IMPORT_NAMES = {
+    "pynacl": "nacl",
     "python-stdnum": "stdnum",
     "pillow": "PIL",
     "opening-hours-py": "opening_hours",

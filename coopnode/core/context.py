@@ -6,7 +6,6 @@ thread and sends the resulting `PostCommit`.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -19,6 +18,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core import charter_presets, keystore, local_coop_state, restore_detection
 from coopnode.core.consensus.engine import ConsensusEngine
+from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
@@ -167,6 +167,7 @@ class NodeContext:
         current_membership = self.ingest.membership
         return (
             current_membership is not None
+            and not current_membership.preview_slot
             and current_membership.roster.is_member(self.member_id)
             and not self.publisher.is_awaiting_key_vote(current_membership)
         )
@@ -208,6 +209,9 @@ class NodeContext:
         imported.
         """
         post_commit, rejection = PostCommit(), None
+        roster_proof = tx.meta.get(local_coop_state.ROSTER_PROOF_KEY)
+        if roster_proof is not None:  # blocks apply to the genesis, not to the preview
+            self._set_roster_proof(tx, None)
         for data in identity_statements:
             self.ingest.ingest(tx, ItemKind.IDENTITY, data)
         try:
@@ -217,8 +221,25 @@ class NodeContext:
                 )
         except ProtocolError as error:
             rejection = error
+        if roster_proof is not None and not post_commit.roster_changed:
+            self._set_roster_proof(tx, roster_proof)
         post_commit.merge(self.process_pending(tx))
         return post_commit, rejection
+
+    def import_roster_proof(self, tx: Transaction, data: bytes) -> None:
+        """Preview the co-op's public state, unless this node has blocks or a newer preview. Raises ProtocolError."""
+        current = self.require_membership()
+        preview = local_coop_state.membership_from_roster_proof(current.genesis, data)
+        if current.roster.slot or preview.preview_slot <= current.preview_slot:
+            return
+        for member_id, member_identity in preview.identities.items():
+            for statement in member_identity.branches:
+                self.ingest.store_identity(tx, member_id, statement)
+        self._set_roster_proof(tx, data)
+
+    def _set_roster_proof(self, tx: Transaction, data: bytes | None) -> None:
+        tx.meta.set(local_coop_state.ROSTER_PROOF_KEY, data)
+        self.reload(tx)
 
     def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
         """Import one batch of finalized blocks; return whether it was new.
@@ -350,24 +371,11 @@ class NodeContext:
         """Create a co-op with this member as its only founder."""
         if self.membership is not None:
             raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
-        identity = self.keys.identity
-        body = blocks.encode_genesis_body(
-            name=name,
-            founders=[self.member_id],
-            time_ms=self.env.now_ms(),
-            nonce=self.env.random_bytes(16),
-            policy=preset.policy,
-            charter={decision: rule.to_row() for decision, rule in preset.rules.items()},
-        )
-        bundle = blocks.encode_genesis_bundle(
-            body,
-            [blocks.sign_genesis(body, self.keys.signing_seed)],
-            [statement.signed.to_bytes() for statement in identity.log],
-        )
         try:
-            self.import_genesis(tx, bundle, hashlib.sha256(body).digest())
+            genesis = sign_sole_genesis(self.keys, self.env, name, policy=preset.policy, rules=preset.rules)
         except ProtocolError as error:
             raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
+        self.import_genesis(tx, genesis.bundle, genesis.coop_id)
         return self.process_pending(tx)
 
     def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:
@@ -472,11 +480,11 @@ class NodeContext:
                 reason=self.publisher.halt_reason.label,
             )
 
-    def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
+    def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
         """Sign a statement (such as a ballot) as this member. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
         try:
-            return self.consensus.publish_statement(tx, kind, fields)
+            return self.consensus.publish_statement(tx, kind, fields, revision)
         except ProtocolError as error:
             message = f"Invalid {kind}: {error.detail}."
             raise InvalidInputError(message, code=error.reason.value) from error

@@ -14,6 +14,9 @@ from coopnode.governance import labels
 from coopnode.governance.rpc_schemas import BallotStage, BallotStatus, UnconfirmedBallot
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -25,7 +28,11 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     governance, member_id = GovernanceView(tx, context), context.member_id
     summary, count = governance.chain.last_tallies.get(poll_id, (None, None))
     poll = context.require_membership().roster.polls.get(poll_id) or (count.poll if count else None)
+    if governance.get_state(poll_id) == "withdrawn":
+        return _build_status("not_cast", _("This proposal has been withdrawn."))
     if poll is not None and member_id not in poll.electorate:
+        if member_id == poll.interested_id:
+            return _build_status("not_cast", _("You are recused from this vote. You can still comment."))
         text = _("You are not eligible for this poll: the voters are fixed when a poll opens.")
         return _build_status("not_cast", text)
     if summary is not None and count is not None and count.is_decisive:
@@ -33,18 +40,24 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         last_cast = None if record is None else record.statement
         if member_id in count.voted:
             return _describe_counted(tx, governance, member_id, poll_id, last_cast, summary.slot)
+        if count.poll is not None and (holder_id := count.poll.get_represented(count.voted).get(member_id)):
+            return _describe_proxy_vote(tx, governance, count.poll, holder_id, last_cast, summary.slot)
         if last_cast is None:
             return _build_status("not_cast", _("The final count includes no ballot from you."))
         text = _(
             "Your ballot did not count: the final count in entry {block} of the minutes omits it.", block=summary.slot
         )
         return _build_status("not_counted", text, last_cast)
+    if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
+        return _describe_decrypting(tx, poll, member_id)
     state = governance.get_state(poll_id)
     is_open, ballot = state == "open", own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
     if state in ("proposed", "notice"):
         return _build_status("not_cast", _("Voting has not started."))
     if ballot is None:
         text = _("You have not voted yet.") if is_open else _("You did not vote.")
+        if is_open and poll is not None and poll.secret is not None and own_ballots.load_ballot(tx, poll_id):
+            text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open)
     stage, text = _describe_delivery(ballot, context.require_membership().roster, is_open=is_open)
     return _build_status(stage, text, ballot.statement, can_vote=is_open)
@@ -78,6 +91,16 @@ def _describe_delivery(ballot: OwnBallot, state: CoopState, *, is_open: bool) ->
     return "unconfirmed", f"{warning} {advice}"
 
 
+def _describe_decrypting(tx: Transaction, poll: PollState, member_id: bytes) -> BallotStatus:
+    """Describe a voter's ballot in a secret poll whose ballots are counted but whose totals are not known yet."""
+    record = own_ballots.load_ballot(tx, poll.poll_id)
+    last_cast = None if record is None else record.statement
+    if member_id in decode_voter_bitmap(poll.require_secret().voted, poll):
+        return _build_status("delivered", _("Your ballot is among those whose totals are being decrypted."), last_cast)
+    stage: BallotStage = "not_cast" if last_cast is None else "not_counted"
+    return _build_status(stage, _("The final count includes no ballot from you."), last_cast)
+
+
 def _describe_counted(
     tx: Transaction,
     governance: GovernanceView,
@@ -97,6 +120,13 @@ def _describe_counted(
         )
         return _build_status("counted_unknown", text, last_cast, block=slot)
     if counted is not None and last_cast is not None and counted.order < last_cast.order:
+        if "election" in counted.fields:
+            text = _(
+                "Your last change did not count. The final count in entry {block} of the minutes includes an earlier "
+                "ballot of yours.",
+                block=slot,
+            )
+            return _build_status("counted_earlier", text, counted, block=slot)
         fields = governance.get_fields(governance.require_proposal(poll_id))
         text = _(
             "Your last change did not count. The final count in entry {block} of the minutes includes your earlier "
@@ -107,6 +137,28 @@ def _describe_counted(
         return _build_status("counted_earlier", text, counted, block=slot)
     text = _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
     return _build_status("counted", text, counted or last_cast, block=slot)
+
+
+def _describe_proxy_vote(
+    tx: Transaction,
+    governance: GovernanceView,
+    poll: PollState,
+    holder_id: bytes,
+    last_cast: SignedStatement | None,
+    slot: int,
+) -> BallotStatus:
+    """Tell the giver of a proxy how their vote was cast."""
+    archived = map(statements.decode_statement, tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT))
+    counted = next((ballot for ballot in archived if ballot.member_id == holder_id), None)
+    name = governance.get_member_name(holder_id)
+    if counted is None:
+        text = _("{name} voted for you by proxy. Run `coopnode minutes verify` to fetch the ballot.", name=name)
+    else:
+        choice = labels.format_choice(counted.fields["choice"], governance.get_fields(poll.proposal))
+        text = _("{name} voted for you by proxy: {choice}.", name=name, choice=choice)
+    if last_cast is not None:
+        text += " " + _("Your own ballot did not count.")
+    return _build_status("counted_by_proxy", text, counted, block=slot)
 
 
 def _build_status(
@@ -121,7 +173,7 @@ def _build_status(
         can_vote=can_vote,
         stage=stage,
         ballot=None if ballot is None else ballot.statement_id.hex(),
-        choice=None if ballot is None else ballot.fields["choice"],
+        choice=None if ballot is None or "election" in ballot.fields else ballot.fields["choice"],
         block=block,
         text=text,
     )

@@ -7,16 +7,20 @@ passes. The summary therefore compares the co-op's state before and after the bl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from coopnode.common.i18n import _
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
+from coopnode.governance.procedure import history, schedule
+from coopnode.governance.secret_poll_summary import describe_trustee_action
 from coopnode.protocol.governance import ballot_timeliness, parameters, statements
-from coopnode.protocol.governance.actions import Action, poll_lifecycle
+from coopnode.protocol.governance.actions import Action, poll_lifecycle, procedure
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.polls import PollResult, PollState, PollTally
+from coopnode.protocol.governance.revisions import revise_proposal
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import (
     ACTIVE,
     ASSOCIATE,
@@ -27,7 +31,8 @@ from coopnode.protocol.governance.state import (
     CoopState,
     MemberEntry,
 )
-from coopnode.protocol.governance.tally import BallotChoice
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.governance.tally import BallotChoice, CountResult
 from coopnode.protocol.governance.tally.ties import find_ties
 
 BallotLoader = Callable[[bytes], list[bytes]]
@@ -40,7 +45,7 @@ class BlockChange:
 
     kind: str
     """One of founded, opened, counted, enacted, ended, policy, rule, joined, member, fault, returned, office,
-    tellers or attested.
+    tellers, attested, recusal, trustees, or the kind of a procedural statement such as amendment.
     """
     phrase: Phrase
     poll: PollState | None = None
@@ -50,6 +55,8 @@ class BlockChange:
     tally: PollTally | None = None
     is_decisive: bool = False
     """Whether the tally ended the voting, unlike an interim count or one that extended or reopened the poll."""
+    amended: SignedStatement | None = None
+    """For an amendment: the proposal as amended. `poll` has the wording that it replaced."""
 
 
 def summarize_block(
@@ -57,6 +64,7 @@ def summarize_block(
 ) -> tuple[BlockChange, ...]:
     """Return all changes made by a block, decisions first."""
     return (
+        *_iter_procedure(block, before, after),
         *_iter_tallies(block, before, after, load_ballots),
         *_iter_ended_polls(before, after),
         *_iter_policy_changes(before, after),
@@ -77,49 +85,92 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
             effect = poll.proposal.fields["effect"]
             opened = make_phrase(
                 "Poll opened: {title}, proposed by {member}{effect}. {number:,} eligible to vote, from "
-                "{opens:datetime} to {closes:datetime}.",
+                "{opens} to {closes}.",
                 title=_quote_title(poll),
                 member=poll.proposal.member_id,
                 effect=""
                 if effect["kind"] == "resolve"
                 else make_phrase("; if passed, it {effect}", effect=labels.describe_effect(effect)),
                 number=len(poll.voters),
-                opens=poll.opens_at_ms,
-                closes=poll.closes_at_ms,
+                opens=schedule.format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone")),
+                closes=schedule.format_moment(poll.closes_at_ms, poll.proposal.fields.get("time_zone")),
             )
             yield BlockChange("opened", opened, poll)
+            if interest := history.describe_interest(poll):
+                yield BlockChange("recusal", interest, poll)
+
+
+def _iter_procedure(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    """Yield withdrawals, adopted amendments, nominations with their answers, resignations and proxies."""
+    amended_polls: dict[bytes, PollState] = {}
+    for action in block.actions:
+        if action["kind"] not in procedure.STATEMENT_HANDLERS or action["kind"] == statements.ENDORSEMENT:
+            continue
+        statement = statements.decode_statement(action["statement"])
+        poll_id, amended = statement.fields.get("proposal", b""), None
+        poll = amended_polls.get(poll_id) or before.polls.get(poll_id)
+        if poll is not None and statement.kind == statements.AMENDMENT:
+            amended = revise_proposal(poll.proposal, statement, dict(poll.revisions.nominations))
+            amended_polls[poll_id] = replace(poll, proposal=amended)
+        phrase = history.describe_statement(statement, poll, after.polls.get(poll_id, poll))
+        yield BlockChange(statement.kind, phrase, poll, amended=amended)
 
 
 def _iter_tallies(
     block: Block, before: CoopState, after: CoopState, load_ballots: BallotLoader
 ) -> Iterator[BlockChange]:
     for action in block.actions:
-        if action["kind"] == "count":
-            poll, current = before.polls[action["poll"]], after.polls.get(action["poll"])
-            count = poll_lifecycle.decode_count_result(action["result"])
-            ties = find_ties(poll.question, count, None)
-            if any(tie.rule == "unknown" for tie in ties):
-                ties = find_ties(poll.question, count, _load_counted_choices(action, load_ballots))
-            tally = PollTally(count, len(poll.voters), poll.quorum, ties=ties)
+        if action["kind"] not in ("count", "trustees"):
+            continue
+        poll = before.polls[action["poll"]]
+        if "result" in action:
+            yield _summarize_count(
+                action, poll, poll_lifecycle.decode_count_result(action["result"]), after, load_ballots
+            )
+        elif "totals" in action:
+            secret, message_ids = poll.require_secret(), tuple(message_id for _, message_id in action["messages"])
+            poll = replace(poll, secret=replace(secret, message_ids=(*secret.message_ids, message_ids)))  # for export
+            count = elections.count_totals(poll, action["totals"])
+            yield _summarize_count({"voted": secret.voted}, poll, count, after, load_ballots)
+        elif action.get("sum") == b"":
+            count = poll_lifecycle.make_undecrypted_result(
+                len(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
+            )
+            yield _summarize_count(action, poll, count, after, load_ballots)
+        elif "sum" in action:
             text = make_phrase(
-                "{title}: {result}. {turnout}. {consequence}",
-                title=_quote_title(poll),
-                result=partial(_describe_result, poll, tally),
-                turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
-                consequence=_describe_consequence(poll, after),
+                "{title}: voting has closed, and the trustees decrypt the totals.", title=_quote_title(poll)
             )
-            voted = tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
-            yield BlockChange(
-                "counted", text, poll, voted, tally, is_decisive=current is None or current.due_ms is None
-            )
+            yield BlockChange("trustees", text, poll)
+        elif phrase := describe_trustee_action(action, poll, after.polls.get(poll.poll_id)):
+            yield BlockChange("trustees", phrase, poll)
 
 
-def _load_counted_choices(action: Action, load_ballots: BallotLoader) -> list[BallotChoice] | None:
+def _summarize_count(
+    action: Action, poll: PollState, count: CountResult, after: CoopState, load_ballots: BallotLoader
+) -> BlockChange:
+    current = after.polls.get(poll.poll_id)
+    ties = find_ties(poll.question, count, None)
+    if any(tie.rule == "unknown" for tie in ties):
+        ties = find_ties(poll.question, count, _load_counted_choices(poll, action, load_ballots))
+    tally = PollTally(count, len(poll.voters), poll.quorum, ties=ties)
+    text = make_phrase(
+        "{title}: {result}. {turnout}. {consequence}",
+        title=_quote_title(poll),
+        result=partial(_describe_result, poll, tally),
+        turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
+        consequence=_describe_consequence(poll, after),
+    )
+    voted = tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
+    return BlockChange("counted", text, poll, voted, tally, is_decisive=current is None or current.due_ms is None)
+
+
+def _load_counted_choices(poll: PollState, action: Action, load_ballots: BallotLoader) -> list[BallotChoice] | None:
     """Return the choices behind a count, or None if the archive does not hold exactly its ballots."""
     ballots = [statements.decode_statement(data) for data in load_ballots(action["poll"])]
     if ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) != action["ballots"]:
         return None
-    return [ballot.fields["choice"] for ballot in ballots]
+    return poll.list_choices(ballots)
 
 
 def _describe_result(poll: PollState, tally: PollTally, get_name: NameResolver) -> str:
@@ -156,7 +207,7 @@ def _describe_poll_result(result: PollResult) -> Phrase:
 def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
     """Yield the passed polls whose decision took effect or became void in a block."""
     for poll_id, outcome in after.outcomes.items():
-        if poll_id in before.outcomes or outcome.result in (PollResult.REJECTED, PollResult.NO_QUORUM):
+        if poll_id in before.outcomes or outcome.result not in (PollResult.PASSED, PollResult.VOID):
             continue
         poll = before.polls[poll_id]
         if outcome.result is PollResult.PASSED:
@@ -233,6 +284,10 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
             LEFT: make_phrase("{member} leaves the co-op.", member=member_id),
             EXPELLED: make_phrase("{member} is expelled.", member=member_id),
         }[entry.status]
+    elif entry.ready_ms is not None and previous.ready_ms is None:
+        yield make_phrase("{member} runs a node and can be a teller.", member=member_id)
+    elif entry.ready_ms is None and previous.ready_ms is not None:
+        yield make_phrase("{member} cannot be a teller until their node runs again.", member=member_id)
     if entry.suspended_until_ms > previous.suspended_until_ms:
         yield make_phrase(
             "{member} is suspended until {time:datetime}.", member=member_id, time=entry.suspended_until_ms

@@ -17,6 +17,7 @@ from coopnode.core.context import NodeContext
 from coopnode.governance import labels
 from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
+from coopnode.governance.procedure.history import compare_wording
 from coopnode.governance.schemas import (
     LaterDecisionSchema,
     MinutesBlockSchema,
@@ -25,7 +26,7 @@ from coopnode.governance.schemas import (
     TallySchema,
 )
 from coopnode.governance.supersession import DecisionLog
-from coopnode.protocol.governance import block_validation, blocks, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, statements, visibility
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.polls import PollState
@@ -64,6 +65,8 @@ class ChainSummary:
     last_tallies: Mapping[bytes, tuple[BlockSummary, BlockChange]]
     """Poll ID -> the block and the change that record its latest tally."""
     decisions: DecisionLog
+    public_polls: frozenset[bytes] = frozenset()
+    """IDs of the polls that opened while the charter chose full publicity."""
 
 
 class MinutesCache:
@@ -91,7 +94,7 @@ class MinutesCache:
         while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
             # Work on copies, because other threads may be reading the cached summary.
             state, summaries, last_tallies = chain.state, list(chain.blocks), dict(chain.last_tallies)
-            decisions = chain.decisions
+            decisions, public_polls = chain.decisions, set(chain.public_polls)
             for certificate in map(blocks.decode_certificate, certificates):
                 signers = tuple(sorted(vote.member_id for vote in certificate.finals))
                 for block, before, after in replay_certificate(certificate, state, identities):
@@ -101,9 +104,10 @@ class MinutesCache:
                     for change in summary.changes:
                         if change.poll is not None and change.tally is not None:
                             last_tallies[change.poll.poll_id] = summary, change
+                    public_polls.update(visibility.iter_public_openings(before, after))
                     state, decisions = after, decisions.with_block(before, after)
                     self._names.update(_iter_applicants(block))
-            chain = ChainSummary(state, tuple(summaries), last_tallies, decisions)
+            chain = ChainSummary(state, tuple(summaries), last_tallies, decisions, frozenset(public_polls))
         self._cached = chain
         return chain
 
@@ -140,7 +144,7 @@ def replay_certificate(
     epoch_start = block_validation.find_reconvene_index(certificate)
     for index, block in enumerate(certificate.blocks):
         if index == epoch_start:
-            state = epoch_state = block_validation.apply_reconvene(state, certificate.calls, block.time_ms, identities)
+            state = epoch_state = reconvene.build_state(state, {call.member_id for call in certificate.calls})
         if block_validation.has_teller_change(state, epoch_state):
             return  # the rest are empty blocks that only finalize the change of tellers
         after = block_validation.execute_block(state, epoch_state, block.slot, block.time_ms, block.actions, identities)
@@ -190,10 +194,12 @@ def _serialize_change(
     change: BlockChange, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool
 ) -> MinutesEntrySchema:
     poll, voted, absent = change.poll, None, None
+    holders: dict[bytes, bytes] = {}
     if poll is not None and change.tally is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
         voter_ids = frozenset(change.voted)
         voted = renderer.get_sorted_names(voter_ids)
-        absent = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voter_ids)
+        holders = poll.get_represented(voter_ids)
+        absent = renderer.get_sorted_names(poll.electorate - voter_ids - holders.keys())
     enacted_id = poll.poll_id if poll is not None and change.kind == "enacted" else None
     return MinutesEntrySchema(
         kind=change.kind,
@@ -202,7 +208,13 @@ def _serialize_change(
         title=None if poll is None else poll.proposal.fields["title"],
         wording=_serialize_wording(poll, renderer.get_name) if poll is not None and change.is_decisive else None,
         tally=serialize_recorded_tally(change, renderer.get_name),
+        changes=()
+        if poll is None or change.amended is None
+        else compare_wording(poll.proposal.fields, change.amended.fields, renderer.get_name),
         voted=voted,
+        represented=tuple(
+            sorted(f"{renderer.get_name(giver)} ({renderer.get_name(holder)})" for giver, holder in holders.items())
+        ),
         absent=absent,
         voters_omitted=change.tally is not None and voted is None,
         standing=None if enacted_id is None else decisions.get_state(enacted_id),

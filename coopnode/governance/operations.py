@@ -9,7 +9,18 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.governance import audit, ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
+from coopnode.governance import (
+    audit,
+    ballot_status,
+    calendar,
+    labels,
+    minutes,
+    parsing,
+    proposal_builder,
+    secret_polls,
+    service,
+)
+from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.rpc_schemas import (
     BallotStatus,
     CastBallot,
@@ -18,6 +29,7 @@ from coopnode.governance.rpc_schemas import (
     ConcludeProposal,
     ConfirmBallot,
     CreateProposal,
+    ExportSecretPoll,
     ExportVoteCalendar,
     GetMinutes,
     GetPolicyParameter,
@@ -32,10 +44,12 @@ from coopnode.governance.rpc_schemas import (
     ProposalView,
     RecordedTally,
     SecondProposal,
+    SecretPollExport,
     VerifyMinutes,
     VoteCalendar,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
@@ -54,7 +68,10 @@ def second_proposal(tx: Transaction, context: NodeContext, request: SecondPropos
     statement = find_proposal(tx, context, request.proposal)
     if statement.member_id == context.member_id:
         raise NodeError("You cannot second your own proposal.")
-    if GovernanceView(tx, context).get_state(statement.statement_id) != "proposed":
+    stage = GovernanceView(tx, context).get_state(statement.statement_id)
+    if stage == "withdrawn":
+        raise NodeError("This proposal has been withdrawn.")
+    if stage != "proposed":
         raise NodeError("Voting on this proposal has already started. Use `coopnode vote cast`.")
     post_commit = service.second_proposal(tx, context, statement.statement_id)
     post_commit.merge(context.process_pending(tx))
@@ -66,11 +83,16 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> t
     statement = find_proposal(tx, context, request.proposal)
     poll = context.require_membership().roster.polls.get(statement.statement_id)
     if poll is None:
-        if GovernanceView(tx, context).get_state(statement.statement_id) == "proposed":
+        stage = GovernanceView(tx, context).get_state(statement.statement_id)
+        if stage == "withdrawn":
+            raise NodeError("This proposal has been withdrawn.")
+        if stage == "proposed":
             raise NodeError("Voting has not started yet. Run `coopnode vote show` to see why.")
         raise NodeError("Voting has ended. Run `coopnode vote show` to see the result.")
     fields, choice = GovernanceView(tx, context).get_fields(poll.proposal), request.choice
-    if isinstance(choice, str):
+    if isinstance(choice, str) and poll.effect["kind"] == "elect":
+        choice = parsing.parse_election_choice(choice, fields["method"], fields["options"])
+    elif isinstance(choice, str):
         choice = parsing.parse_choice(choice, fields["method"], fields["options"], fields["effect"].get("name", ""))
     _ballot, post_commit = service.cast_ballot(tx, context, poll, choice, request.reason)
     proposal = serialize_proposal(tx, context, statement)
@@ -119,6 +141,21 @@ def export_vote_calendar(tx: Transaction, context: NodeContext, request: ExportV
     return VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
 
 
+def export_secret_poll(tx: Transaction, context: NodeContext, request: ExportSecretPoll) -> SecretPollExport:
+    """Return a decrypted secret poll as a Belenios archive."""
+    poll = find_decrypted_poll(tx, context, request.proposal)
+    return secret_polls.export_poll(tx, poll, context.require_membership().coop_id)
+
+
+def find_decrypted_poll(tx: Transaction, context: NodeContext, text: str) -> PollState:
+    """Return the secret poll whose ID starts with `text`, with the IDs of all its records. Raises NodeError."""
+    poll_id = find_proposal(tx, context, text).statement_id
+    _block, count = GovernanceView(tx, context).chain.last_tallies.get(poll_id, (None, None))
+    if count is None or count.poll is None or count.poll.secret is None or not count.poll.secret.encrypted_sum:
+        raise NodeError("There is nothing to export: only a secret vote whose totals were decrypted has an archive.")
+    return count.poll
+
+
 def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> ProposalView:
     """Return a proposal with the details that concern only this node's member, such as their ballot status."""
     governance, poll_id, last_count = GovernanceView(tx, context), proposal.statement_id, None
@@ -132,6 +169,7 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
         own_ballot=ballot_status.get_ballot_status(tx, context, poll_id),
         can_appeal=poll_id in proposal_builder.list_own_expulsions(context),
         last_count=last_count,
+        procedure=serialize_procedure(tx, context, governance, proposal),
     )
 
 
@@ -213,6 +251,7 @@ OPERATIONS = (
     query(ConfirmBallot, get_ballot_status),
     query(GetProposal, get_proposal),
     query(ListProposals, list_proposals),
+    query(ExportSecretPoll, export_secret_poll),
     query(ExportVoteCalendar, export_vote_calendar),
     query(ListPolicy, list_policy),
     query(GetPolicyParameter, get_policy_parameter),

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.schemas import (
     CharterRuleSchema,
     MinutesBlockSchema,
@@ -81,6 +82,8 @@ class SpendEffect(BaseEffect, frozen=True, tag="spend"):
     amount_minor: int
     currency: str
     to: str
+    payee: str | None = None
+    """The member who receives the money, who is recused. By default the member whom `to` names exactly, if any."""
 
 
 class AdmitEffect(BaseEffect, frozen=True, tag="admit"):
@@ -142,7 +145,14 @@ ProposalEffect = (
 # Proposals
 
 BallotStage = Literal[
-    "not_cast", "unconfirmed", "delivered", "counted", "counted_earlier", "counted_unknown", "not_counted"
+    "not_cast",
+    "unconfirmed",
+    "delivered",
+    "counted",
+    "counted_earlier",
+    "counted_unknown",
+    "counted_by_proxy",
+    "not_counted",
 ]
 """`delivered` means that a quorum of tellers holds the ballot. If the voter changed their ballot, `counted_earlier`
 means that the change did not count, and `counted_unknown` that this node cannot tell whether it did."""
@@ -156,6 +166,7 @@ class BallotStatus(Struct):
     ballot: str | None
     """The ID of the ballot that counted, if known, and otherwise of the latest."""
     choice: BallotChoice | None
+    """None for a secret ballot: not even the voter's node keeps the choice."""
     block: int | None
     """The block that counted the ballot."""
     text: str
@@ -184,6 +195,7 @@ class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
     can_appeal: bool
     """Whether the proposal expels this member, has passed and is not yet in effect."""
     last_count: RecordedTally | None
+    procedure: ProposalProcedure
 
 
 class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
@@ -197,10 +209,18 @@ class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
     seats: int = 0
     window_ms: int | None = None
     """The voting period, from the rule's minimum (the default) to 90 days."""
+    opens: str = ""
+    """When voting opens: a date and time such as "2027-03-14 18:00", or a duration from now."""
+    closes: str = ""
+    """When voting closes: a date and time or, like `window_ms`, the voting period."""
+    time_zone: str = ""
+    """The zone of the dates, unless they name their own."""
     hidden: bool = False
     """Whether results stay hidden until the poll closes."""
     review_ms: int = 0
     """When the decision should be reviewed; 0 if unspecified."""
+    secret: bool | None = None
+    """Whether ballots are secret. By default they are for decisions about a person, where that is possible."""
 
 
 class GetProposal(RpcRequest[ProposalView], tag="vote.show"):
@@ -248,6 +268,22 @@ class ConcludeProposal(RpcRequest[ProposalView], tag="vote.conclude"):
 
     proposal: str
     text: str
+
+
+class SecretPollExport(Struct):
+    """The public record of a secret poll, as an archive for `belenios-tool election verify`."""
+
+    file_name: str
+    fingerprint: str
+    archive: bytes
+
+
+class ExportSecretPoll(RpcRequest[SecretPollExport], tag="vote.export"):
+    """Export a decrypted secret poll. A running node first fetches missing records from other members."""
+
+    is_long_running = True
+
+    proposal: str
 
 
 class ProposalList(Struct):

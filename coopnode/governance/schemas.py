@@ -38,6 +38,7 @@ ProposalStateName = Literal[
     "rejected",
     "no_quorum",
     "void",
+    "withdrawn",
 ]
 DecisionState = Literal["enacted", "superseded", "expired"]
 MembershipStatusName = Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
@@ -106,7 +107,7 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
 
     id: HexHash
     title: str
-    proposer: MemberId
+    proposer: Annotated[MemberId | None, describe_field("Null if the proposal is for members only.")]
     proposer_name: str
     updated_at_ms: TimestampMs
     method: Literal["yes_no", "number", "approval", "score", "star", "ranked"]
@@ -115,6 +116,14 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
         str | None, describe_field("Decision class; null if the proposal cannot currently be put to a vote.")
     ]
     hidden: Annotated[bool, describe_field("Whether results are hidden until the poll closes.")]
+    is_public: Annotated[
+        bool,
+        describe_field(
+            "Whether the charter has made this poll fully public. Otherwise the API omits ballots, discussion and "
+            "provisional results, and the wording of a proposal about a person."
+        ),
+    ]
+    is_secret: Annotated[bool, describe_field("Whether the ballots are encrypted, so that only totals are known.")]
     review_ms: int | None
     state: Annotated[
         ProposalStateName,
@@ -123,8 +132,12 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
             "`expired`, like a term of office."
         ),
     ]
+    is_awaiting_key: Annotated[
+        bool, describe_field("Whether a secret poll still lacks its key, which postpones voting if it comes late.")
+    ]
     opens_ms: int | None
     closes_ms: int | None
+    time_zone: Annotated[str | None, describe_field("The IANA zone or UTC offset in which to show these two.")]
     enact_ms: int | None
     block: Annotated[int | None, describe_field("Number of the block that records the result.")]
     is_final: Annotated[bool, describe_field("Whether the result is finalized.")]
@@ -159,6 +172,23 @@ class CharterRuleSchema(VotingRuleSchema, frozen=True, kw_only=True):
     decision: str
 
 
+class BallotSecrecySchema(ApiResponse, frozen=True, kw_only=True):
+    """Whether a poll's ballots are secret. See protocol/spec/secret-ballots.md."""
+
+    is_secret: bool
+    text: Annotated[
+        str, describe_field("What is guaranteed, or why the poll is open although the charter prefers secrecy.")
+    ]
+    limits: Annotated[tuple[str, ...], describe_field("What secret ballots do not guarantee.")] = ()
+    step: Annotated[str | None, describe_field("keys, commit, deal, confirm, vote, decrypt or done.")] = None
+    trustees: tuple[str, ...] = ()
+    threshold: Annotated[int | None, describe_field("How many trustees it takes to decrypt.")] = None
+    values: Annotated[tuple[int, ...], describe_field("The numbers on the ballot of a numeric poll.")] = ()
+    value_texts: tuple[str, ...] = ()
+    waiting_for: Annotated[tuple[str, ...], describe_field("The trustees whose nodes have yet to respond.")] = ()
+    waiting_text: str = ""
+
+
 class BallotSchema(ApiResponse, frozen=True, kw_only=True):
     """A member's ballot in readable form."""
 
@@ -185,6 +215,14 @@ class ProposalWordingSchema(ApiResponse, frozen=True, kw_only=True):
     options: tuple[str, ...]
 
 
+class WordingChangeSchema(ApiResponse, frozen=True, kw_only=True):
+    """A part of a proposal that an amendment changes, such as its text."""
+
+    part: str
+    before: str
+    after: str
+
+
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     """One entry in the co-op's minutes, such as a decision or an admission."""
 
@@ -195,8 +233,10 @@ class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=T
     wording: Annotated[
         ProposalWordingSchema | None, describe_field("What was decided; set on the count that ends the voting.")
     ] = None
+    changes: Annotated[tuple[WordingChangeSchema, ...], describe_field("What an amendment changed.")] = ()
     tally: TallySchema | None = None
     voted: tuple[str, ...] | None = None
+    represented: Annotated[tuple[str, ...], describe_field("Who voted by proxy, each with its holder.")] = ()
     absent: tuple[str, ...] | None = None
     voters_omitted: Annotated[
         bool, describe_field("Whether `voted` and `absent` are left out of this listing. The single block has them.")
@@ -225,6 +265,7 @@ class ProposalDetailSchema(ProposalSchema, frozen=True, kw_only=True):
     allowed_range: Annotated[tuple[int, ...] | None, describe_field("Minimum and maximum value allowed on a ballot.")]
     seconders: Annotated[tuple[str, ...], describe_field("Members who seconded the proposal.")]
     required_seconders: int
+    secrecy: BallotSecrecySchema
     ballots: tuple[BallotSchema, ...]
     comments: tuple[ProposalCommentSchema, ...]
     outcome: Annotated[ProposalCommentSchema | None, describe_field("The proposer's outcome statement.")]
@@ -311,7 +352,7 @@ class MembershipSchema(ApiResponse, frozen=True, kw_only=True):
     status: MembershipStatusName
     since_ms: TimestampMs
     invited_by: Annotated[str | None, describe_field("The inviting member; null for a founder.")]
-    absent_since_ms: int | None
+    absent_since_ms: Annotated[int | None, describe_field("For members only; always null in the API.")]
     votes_from_ms: int | None
     suspended_until_ms: int | None
     criteria: Annotated[tuple[str, ...], describe_field("Voted criteria that enough members have attested.")]

@@ -15,9 +15,12 @@ from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings
+from coopnode.core.ingest.statement_rules import list_withdrawals
+from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings, secret_polls
+from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.governance.schemas import (
     BallotSchema,
+    BallotSecrecySchema,
     CharterRuleSchema,
     MembershipSchema,
     MembershipStatusName,
@@ -34,7 +37,7 @@ from coopnode.governance.schemas import (
     VotingRuleSchema,
 )
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, parameters, statements
+from coopnode.protocol.governance import effects, parameters, statements, visibility
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
@@ -81,9 +84,9 @@ class GovernanceView:
         ]
         active = [item.proposal for item in self._state.polls.values()]
         ended = [
-            statements.decode_statement(data)
-            for poll_id in self._state.outcomes
-            for data in self._tx.poll_archive.list_statements(poll_id, statements.PROPOSAL)
+            proposal
+            for outcome in self._state.outcomes.values()
+            for proposal in load_final_proposals(self._tx, outcome)
         ]
         # Deduplicate: the state may be one block ahead of this snapshot, so a new poll can also appear as pending.
         return list({item.statement_id: item for item in (*pending, *active, *ended)}.values())
@@ -99,10 +102,11 @@ class GovernanceView:
         """Return a proposal with its state and tally."""
         fields, poll_id = proposal.fields, proposal.statement_id
         poll, outcome = self._state.polls.get(poll_id), self._state.outcomes.get(poll_id)
-        if poll is not None and poll.due_ms is not None:
+        if poll is not None and poll.enact_at_ms is None:
             tally: TallySchema | None = self._serialize_provisional_tally(poll)
         else:
             tally = None if poll is None and outcome is None else self._serialize_final_tally(poll_id)
+        known_poll = self._find_poll(proposal)
         return ProposalSchema(
             id=poll_id.hex(),
             title=fields["title"],
@@ -113,10 +117,14 @@ class GovernanceView:
             effect=labels.serialize_effect(fields["effect"], self.get_member_name),
             decision=self._get_decision_class(proposal, poll, outcome),
             hidden=fields["hidden"],
+            is_public=self._is_public(proposal),
+            is_secret=known_poll is not None and known_poll.secret is not None,
+            is_awaiting_key=poll is not None and poll.secret is not None and poll.secret.is_generating_key,
             review_ms=fields["review_ms"] or None,
             state=self.get_state(poll_id),
             opens_ms=None if poll is None else poll.opens_at_ms,
             closes_ms=None if poll is None else poll.closes_at_ms,
+            time_zone=fields.get("time_zone"),
             enact_ms=None if poll is None else poll.enact_at_ms,
             block=None if outcome is None else outcome.slot,
             is_final=outcome is not None,
@@ -147,6 +155,7 @@ class GovernanceView:
             allowed_range=(poll.low, poll.high) if poll is not None and fields["method"] == effects.MEDIAN else None,
             seconders=tuple(self.get_member_name(item.member_id) for item in items if item.kind == statements.SECOND),
             required_seconders=poll_lifecycle.count_required_seconds(proposal, self._state) if is_pending else 0,
+            secrecy=self._serialize_secrecy(proposal),
             ballots=self._serialize_ballots(proposal, all_statements),
             comments=self._serialize_comments(all_statements, statements.COMMENT),
             outcome=next(iter(self._serialize_comments(all_statements, statements.OUTCOME)), None),
@@ -165,10 +174,12 @@ class GovernanceView:
             return outcome.result.value
         poll = self._state.polls.get(poll_id)
         if poll is None:
-            return "proposed"
+            return "withdrawn" if poll_id in self._withdrawn_ids else "proposed"
         if poll.enact_at_ms is not None:
             return "passed"
-        if self._now_ms < poll.opens_at_ms:
+        if poll.has_closed:
+            return "counting"
+        if self._now_ms < poll.opens_at_ms or poll.due_ms is None:
             return "notice"
         return "open" if self._now_ms < poll.closes_at_ms else "counting"
 
@@ -252,6 +263,39 @@ class GovernanceView:
 
     # Helpers
 
+    def _is_public(self, proposal: SignedStatement) -> bool:
+        """Return whether a poll was fully public when it opened, or would be if it opened now."""
+        if "publicity" not in self._state.policy_entries:  # spares most co-ops the replay of the chain
+            return False
+        poll_id, replayed = proposal.statement_id, self.chain.state
+        if poll_id in replayed.polls or poll_id in replayed.outcomes:
+            return poll_id in self.chain.public_polls
+        return visibility.allows_publicity(replayed, proposal)
+
+    @cached_property
+    def _withdrawn_ids(self) -> frozenset[bytes]:
+        """The proposals that their authors withdrew before a poll was opened."""
+        return frozenset(
+            proposal_id
+            for proposal_id, author_id in list_withdrawals(self._tx)
+            if (item := self._tx.gossip_items.get_by_id(proposal_id))
+            and statements.decode_statement(item.data).member_id == author_id
+        )
+
+    def _find_poll(self, proposal: SignedStatement) -> PollState | None:
+        """Return a proposal's poll as it is now, as it was when last counted, or as it would open."""
+        poll_id = proposal.statement_id
+        if poll_id in self._state.outcomes:
+            _, count = self.chain.last_tallies.get(poll_id, (None, None))
+            return None if count is None else count.poll
+        return self._state.polls.get(poll_id) or secret_polls.preview_poll(proposal, self._state)
+
+    def _serialize_secrecy(self, proposal: SignedStatement) -> BallotSecrecySchema:
+        poll = self._find_poll(proposal)
+        if poll is None:
+            return BallotSecrecySchema(is_secret=False, text="")
+        return secret_polls.serialize_secrecy(self._tx, poll, self._state, self.get_member_name)
+
     def _serialize_parameter(self, name: str) -> PolicyParameterSchema:
         parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)
         value = parameters.PARAMETERS[name].default if current is None else current.value
@@ -278,17 +322,26 @@ class GovernanceView:
     def _serialize_rule(self, proposal: SignedStatement, poll: PollState | None) -> VotingRuleSchema | None:
         """Return a proposal's decision rule; for a pending proposal, the one that would apply now."""
         if poll is not None:
-            return labels.serialize_poll_rule(poll.rule, proposal.fields, len(poll.voters))
+            fields = proposal.fields
+            if "closes_ms" in fields:
+                fields = {**fields, "window_ms": fields["closes_ms"] - poll.opens_at_ms}
+            return labels.serialize_poll_rule(poll.rule, fields, len(poll.voters))
         decision = self._get_decision_class(proposal, None, self._state.outcomes.get(proposal.statement_id))
         if decision is None or proposal.statement_id in self._state.outcomes:
             return None
         return labels.serialize_poll_rule(self._state.charter[decision], proposal.fields, len(self._state.active))
 
     def _list_warnings(self, proposal: SignedStatement, rule: VotingRuleSchema | None) -> tuple[str, ...]:
-        if proposal.statement_id in self._state.outcomes:
+        ended_ids = self._withdrawn_ids.union(self._state.outcomes)
+        if proposal.statement_id in ended_ids:
             return ()
-        unfinished = (other for other in self.list_proposals() if other.statement_id not in self._state.outcomes)
-        return tuple(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
+        unfinished = (other for other in self.list_proposals() if other.statement_id not in ended_ids)
+        warnings = list(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
+        if poll := self._state.polls.get(proposal.statement_id):
+            suspects = poll.voters if poll.effect["kind"] == "spend" else ()
+            names = {member_id: self.get_member_name(member_id) for member_id in suspects}
+            warnings += proposal_warnings.iter_poll_warnings(poll, names)
+        return tuple(warnings)
 
     def _get_decision_class(
         self, proposal: SignedStatement, poll: PollState | None, outcome: PollOutcome | None
@@ -310,9 +363,11 @@ class GovernanceView:
         return minutes.serialize_recorded_tally(change, self.get_member_name)
 
     def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
-        """Return this node's own tally of an undecided poll, or only the turnout while the result is hidden."""
-        if poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms:
-            voted = len(self._get_voters(poll) & poll.electorate)
+        """Return this node's own tally of an undecided poll, or only the turnout if it is secret or hidden."""
+        if poll.secret is not None or (poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms):
+            voters = self._get_voters(poll) & poll.electorate
+            voted = len(voters) + len(poll.get_represented(voters))
+            voted = poll.require_secret().voter_count if poll.has_closed else voted
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
             return TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
         tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)
@@ -341,7 +396,7 @@ class GovernanceView:
                 reason=ballot.fields.get("reason", ""),
             )
             for ballot in items
-            if ballot.kind == statements.BALLOT
+            if ballot.kind == statements.BALLOT and "election" not in ballot.fields
         )
         return tuple(sorted(ballots, key=lambda ballot: (ballot.name.casefold(), ballot.member)))
 

@@ -18,6 +18,7 @@ from coopnode.governance import brands, guide_pages
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members import operations as member_operations
+from coopnode.governance.procedure import operations as procedure_operations
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory import reorder
 from coopnode.inventory.exporters import operations as export_operations
@@ -25,6 +26,7 @@ from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import reimport_protection
 from coopnode.node import operations as node_operations
+from coopnode.node.succession import operations as succession_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
@@ -65,6 +67,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *keys.OPERATIONS,
         *member_operations.OPERATIONS,
         *governance_operations.OPERATIONS,
+        *procedure_operations.OPERATIONS,
         *export_operations.OPERATIONS,
         *feed_operations.OPERATIONS,
         *import_operations.OPERATIONS,
@@ -72,6 +75,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *inventory_operations.OPERATIONS,
         *reorder.OPERATIONS,
         *node_operations.OPERATIONS,
+        *succession_operations.OPERATIONS,
         *discount_operations.OPERATIONS,
         *group_buy_operations.OPERATIONS,
         *invoice_operations.OPERATIONS,

@@ -108,6 +108,7 @@ MAX_RECENT_BYTES = 4 * MIB  # Cache for answering grafts.
 
 # Consensus
 MAX_FOUNDERS = 100
+MAX_PREDECESSORS = 64
 MAX_BLOCK_ACTIONS = 64
 MAX_INVITATION_USES = 100
 MAX_ATTESTED_NON_MEMBERS = 16
@@ -116,6 +117,8 @@ MAX_SLOT_TIMEOUT_MS = 60_000
 MAX_PROPOSALS_PER_SLOT = 8  # Can be exceeded only by proposals with more than f accept votes.
 MAX_SLOTS_AHEAD = 64  # Other nodes' proposals and votes beyond this window are deferred.
 MAX_TELLERS = 13
+MAX_SILENT_MEMBERS = 256
+"""Members named in one `silent` action."""
 RECONVENE_EPOCH_GAP = 1_000  # Epochs reserved for the old tellers, whose set may still change unobserved.
 MAX_UNFINALIZED_BLOCKS = 64  # At this depth only empty blocks may follow.
 MAX_CERTIFICATE_BLOCKS = 2_048  # About a day and a half of empty blocks.
@@ -131,9 +134,12 @@ MAX_COMMENTS = 64  # Per member and proposal.
 COMMENT_WINDOW_MS = 7 * 24 * 3600 * 1000  # Comments are gossiped for this long after a poll ends.
 MAX_OPEN_POLLS = 256
 MAX_POLLS_PER_MEMBER = 16  # Prevents one member from using up all open polls.
+MAX_AMENDMENTS = 16  # Per poll: adopted by the proposer, or endorsed by one member.
 MAX_PROPOSAL_BYTES = 12 * KIB  # The proposal must fit in one block together with the block's other fields.
 MAX_EARLIER_BALLOTS = 8  # Earlier ballots of the same voter that a ballot can reference.
 MAX_COUNT_INDEX = 15
+MAX_SECRET_BALLOT_BYTES = 9 * KIB
+MAX_TRUSTEE_DATA_BYTES = 4 * KIB
 BALLOT_LIST_PART_IDS = 500  # Keeps a full part below MAX_STATEMENT_BYTES.
 MAX_BALLOT_LIST_PARTS = 128  # Limits a ballot list to 2 MB.
 

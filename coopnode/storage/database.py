@@ -31,6 +31,7 @@ from coopnode.storage.tables.payment_tasks import PaymentTaskTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
 from coopnode.storage.tables.poll_archive import PollArchiveTable
+from coopnode.storage.tables.predecessors import PredecessorTable
 from coopnode.storage.tables.relay import RelayTable
 from coopnode.storage.tables.reorder_rules import ReorderRuleTable
 from coopnode.storage.tables.rfq_responses import RfqResponseTable
@@ -86,6 +87,7 @@ class Transaction:
     catalogs: CatalogTable
     blocks: BlockTable
     poll_archive: PollArchiveTable
+    predecessors: PredecessorTable
     peers: PeerTable
     pending_edits: PendingEditTable
     sessions: SessionTable
@@ -238,6 +240,7 @@ def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA foreign_keys = ON")
+    connection.execute("PRAGMA secure_delete = ON")  # For erased key shares. Not every build has it by default.
     connection.execute(f"PRAGMA cache_size = -{cache_kb}")
     connection.execute("PRAGMA temp_store = FILE")  # Large imports sort on disk rather than in memory.
     connection.execute("PRAGMA journal_size_limit = 67108864")
@@ -253,6 +256,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         CatalogTable(connection, chunk_cache),
         BlockTable(connection),
         PollArchiveTable(connection),
+        PredecessorTable(connection),
         PeerTable(connection),
         PendingEditTable(connection),
         SessionTable(connection),

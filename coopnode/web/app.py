@@ -61,7 +61,13 @@ from coopnode.web.services import image_proxy
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop import routes, sitemap
-from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController, close_if_shutting_down, drain_connections
+from coopnode.web.shutdown import (
+    SHUTDOWN_KEY,
+    SHUTDOWN_TIMEOUT_S,
+    ShutdownController,
+    close_if_shutting_down,
+    drain_connections,
+)
 from coopnode.web.workers.pool import WorkerPool
 
 SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
@@ -126,7 +132,11 @@ def create_app(
     app.router.add_routes(verifier.create_routes())
     app.router.add_routes(list(endpoints.create_routes(node, readiness, metrics)))
     app.router.add_routes(tenant_proxy.create_routes())
-    tunnel_only_routes = [chain_and_joining.create_application_route(node), *peer_messages.create_routes(node)]
+    tunnel_only_routes = [
+        chain_and_joining.create_application_route(node),
+        *chain_and_joining.create_member_routes(node),
+        *peer_messages.create_routes(node),
+    ]
     tunnel_app.router.add_routes([*tunnel_only_routes, *tunnel_server.select_shared_routes(app)])
     app.router.add_routes(tunnel_server.create_plaintext_rejections(tunnel_only_routes))
     return app
@@ -172,6 +182,7 @@ async def serve(
     node, shutdown = NodeRuntime(context), ShutdownController()
     worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
+    runner.app[SHUTDOWN_KEY] = shutdown
     await runner.setup()
     listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem

@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import members
+from coopnode.cli.commands import members, successor
+from coopnode.cli.commands.vote_procedure import resign
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, GetCoop, JoinCoop
 
@@ -130,5 +131,7 @@ for command in (
     members.leave_coop,
     members.reactivate_membership,
     members.reconvene,
+    successor.successor,
+    resign,
 ):
     coop.add_command(command)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from pathlib import Path
 
@@ -12,10 +13,13 @@ from coopnode.cli import output
 from coopnode.cli.commands.vote_output import (
     SHORT_ID_LENGTH,
     describe_stage,
+    format_deadline,
     print_effect,
     print_poll_status,
+    print_procedure,
     print_warnings,
 )
+from coopnode.cli.commands.vote_procedure import VOTE_COMMANDS
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.rpc_schemas import (
@@ -23,6 +27,7 @@ from coopnode.governance.rpc_schemas import (
     CommentOnProposal,
     ConcludeProposal,
     ConfirmBallot,
+    ExportSecretPoll,
     ExportVoteCalendar,
     GetProposal,
     ListProposals,
@@ -44,6 +49,7 @@ STATE_LABELS = {
     "rejected": "not passed",
     "no_quorum": "no quorum",
     "void": "void",
+    "withdrawn": "withdrawn",
 }
 
 
@@ -53,7 +59,8 @@ def vote() -> None:
     """Propose, discuss and vote on decisions."""
 
 
-vote.add_command(propose)
+for command in (propose, *VOTE_COMMANDS):
+    vote.add_command(command)
 
 
 @vote.command("list")
@@ -99,7 +106,7 @@ def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...
         entry.id[:SHORT_ID_LENGTH],
         entry.title,
         _format_state(entry),
-        output.format_time(until) if until else "",
+        format_deadline(entry, until) if until else "",
         voted,
     )
 
@@ -150,7 +157,8 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
     print_poll_status(result)
     if not result.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
         output.print_findings(liveness.findings)
-    for number, option in enumerate(result.options, 1):
+    print_procedure(result)
+    for number, option in enumerate(() if result.procedure.candidates else result.options, 1):
         output.print_line(f"  {number}  {option}")
     output.print_line(result.own_ballot.text)
     if result.can_appeal:
@@ -187,12 +195,13 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
 @vote.command("cast")
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
-@click.option("--reason", default="", help="Your reason, visible to everyone.")
+@click.option("--reason", default="", help="Your reason, visible to those who see your ballot.")
 @json_option
 @with_examples(
     "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
     "coopnode vote cast 81b6e2d4 1.5%",
     "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
+    "coopnode vote cast c07d15aa 'Anna > no'",
     "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",
 )
 @pass_state
@@ -200,7 +209,10 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
-    its points. Ballots are visible to all members. The command waits a few seconds for the tellers to confirm yours.
+    its points. In an election, no is a vote against all candidates, and can also end a ranking.
+
+    Unless the vote is secret, all members see your ballot; the public sees only totals, unless the charter chooses full
+    publicity. The command waits a few seconds for the tellers to confirm yours.
     """
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
@@ -208,10 +220,47 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         output.print_json(result)
         return
     output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
+    if result.is_secret:
+        output.print_line("It is encrypted, and your node keeps no record of your choice. Your shell history may.")
+    else:
+        output.print_line(
+            "Anyone on the internet can see your name, your vote and your reason."
+            if result.is_public
+            else "All members, including those who join later, can see it. The public sees only the totals."
+        )
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
-    output.print_line(f"The poll is open until {output.format_time(result.closes_ms or 0)}. {result.tally.turnout}.")
+    output.print_line(f"The poll is open until {format_deadline(result, result.closes_ms)}. {result.tally.turnout}.")
     print_warnings(state, result)
+
+
+@vote.command("export")
+@click.argument("proposal")
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Directory for the archive, created if needed. Default: vote-ID.",
+)
+@json_option
+@with_examples("coopnode vote export 3f2a91c0", "coopnode vote export 3f2a91c0 --dir fee-vote")
+@pass_state
+def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_json: bool) -> None:
+    """Export a secret vote for independent verification.
+
+    Writes the key generation, encrypted ballots and decryption of PROPOSAL as a Belenios archive, which names nobody.
+    Check it with `belenios-tool election verify`, version 3.
+    """
+    result = state.execute(ExportSecretPoll(proposal))
+    directory = directory or Path(f"vote-{proposal[:SHORT_ID_LENGTH]}")
+    directory.mkdir(parents=True, exist_ok=True)
+    path = directory / result.file_name
+    path.write_bytes(result.archive)
+    if as_json:
+        output.print_json({"path": str(path), "fingerprint": result.fingerprint})
+        return
+    output.print_line(f"Wrote {path}. Election fingerprint: {result.fingerprint}")
+    output.print_line(f"Verify it with: belenios-tool election verify --dir {shlex.quote(str(directory))}")
 
 
 @vote.command("comment")
@@ -271,7 +320,7 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
     elif awaiting:
         for entry in awaiting:
             output.print_line(
-                f"'{entry.title}' is awaiting your ballot until {output.format_time(entry.closes_ms or 0)}:"
+                f"'{entry.title}' is awaiting your ballot until {format_deadline(entry, entry.closes_ms)}:"
             )
             output.print_line(f"  coopnode vote cast {entry.id[:SHORT_ID_LENGTH]} ...")
     elif sys.stdout.isatty():

@@ -20,6 +20,7 @@ from coopnode.protocol.governance.actions.poll_lifecycle import build_count_acti
 from coopnode.protocol.governance.actions.validation_inputs import BallotLookup
 from coopnode.protocol.governance.ballot_timeliness import BallotList, BallotRef
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import BALLOT, BALLOT_LIST, EXHIBIT, SignedStatement
@@ -41,6 +42,8 @@ class BallotBox:
     seq: int = 0
     members: object = None
     """Roster that the ballots were validated against. A key change voids ballots cast with the old key."""
+    poll: PollState | None = None
+    """The poll that the cached counts belong to. Proxies and candidates' answers can change it between counts."""
     timely_ids: set[bytes] = field(default_factory=set)
     """IDs of the ballots received before this node published its list of on-time ballots."""
     ballots: dict[bytes, SignedStatement] = field(default_factory=dict)
@@ -148,7 +151,7 @@ class BallotCounter:
 
         def find_ballots(action: Action) -> list[SignedStatement] | None:
             poll = ctx.roster.polls.get(action["poll"])
-            if poll is None:
+            if poll is None or poll.due_ms is None:
                 return None
             ballot_box = self._load_ballot_box(ctx, poll)
             lists = self._get_named_lists(ballot_box, action)
@@ -177,8 +180,8 @@ class BallotCounter:
         """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
-        if ballot_box.members is not ctx.roster.members:
-            ballot_box.members = ctx.roster.members
+        if ballot_box.members is not ctx.roster.members or ballot_box.poll is not poll:
+            ballot_box.members, ballot_box.poll = ctx.roster.members, poll
             ballot_box.count_actions.clear()
             for ballot in ballot_box.ballots.values():
                 self._add_ballot(ctx, poll, ballot_box, ballot)
@@ -212,6 +215,8 @@ class BallotCounter:
             try:
                 ballot = statements.decode_statement_as(data, BALLOT)
                 statements.verify_author(ballot, ctx.roster.coop_id, ctx.membership.get_identity)
+                if ballot.statement_id not in ballot_box.ballots:
+                    elections.verify_ballot(ballot, poll, ctx.roster.coop_id)
             except ProtocolError:
                 continue
             if ballot.fields["proposal"] == poll.poll_id:
@@ -277,7 +282,5 @@ def _select_counted_ballots(
     ballot_box: BallotBox, lists: Iterable[BallotList], teller_count: int
 ) -> list[SignedStatement]:
     """Return the ballots that enough tellers listed as received in time, ordered by voter."""
-    return [
-        ballot_box.ballots[ballot.ballot_id]
-        for ballot in ballot_timeliness.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
-    ]
+    selected = ballot_timeliness.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
+    return elections.drop_shared_credentials([ballot_box.ballots[ballot.ballot_id] for ballot in selected])

@@ -8,21 +8,22 @@ never include is rejected, since it would otherwise be relayed forever.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, effects, parameters, polls, statements
-from coopnode.protocol.governance.actions import poll_lifecycle
+from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
+from coopnode.protocol.governance.actions import poll_lifecycle, procedure
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections, trustees
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import COMMENT_WINDOW_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
-OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.OUTCOME})
+OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.OUTCOME, statements.HEARTBEAT})
 """Kinds of signed statement that no block depends on; they stay valid after a key rotation."""
 NON_ACTION_KINDS = frozenset(
     {
@@ -35,6 +36,7 @@ NON_ACTION_KINDS = frozenset(
         statements.SKIP,
         statements.FINAL,
         statements.RECONVENE,
+        statements.HEARTBEAT,
     }
 )
 """Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
@@ -69,15 +71,28 @@ def validate_statement(statement: SignedStatement, validation: ValidationContext
     Raises ProtocolError. The reason is `superseded` if a block already includes this statement or a newer one, and
     `unknown_proposal` if the caller should retry later. Other reasons depend on the kind.
     """
-    if statement.kind not in OFF_CHAIN_KINDS:
+    if statement.kind not in OFF_CHAIN_KINDS and statement.kind != statements.TRUSTEE:  # see its validator
         validation.roster.check_key_epoch(statement)
     validator = _VALIDATORS.get(statement.kind)
     return statement.kind.encode() if validator is None else validator(statement, validation)
 
 
+def verify_proofs(statement: SignedStatement, state: CoopState) -> None:
+    """Verify the proofs in a statement that `validate_statement` has accepted. Raises ProtocolError.
+
+    This is slow, and the result never changes, so stored statements are not checked again.
+    """
+    if statement.kind == statements.BALLOT:
+        elections.verify_ballot(statement, state.polls[statement.fields["proposal"]], state.coop_id)
+
+
 def check_author(statement: SignedStatement, state: CoopState) -> None:
-    """Raise ProtocolError (not_member) if a statement's author is no member. Applications and ballots are exempt."""
-    if statement.kind not in (statements.APPLICATION, statements.BALLOT) and not state.is_member(statement.member_id):
+    """Raise ProtocolError (not_member) if a statement's author is no member. Applications and ballots are exempt.
+
+    So are trustee messages, which the other trustees need even if their author has left.
+    """
+    exempt = (statements.APPLICATION, statements.BALLOT, statements.TRUSTEE)
+    if statement.kind not in exempt and not state.is_member(statement.member_id):
         raise ProtocolError(
             RejectionReason.NOT_MEMBER, f"the author of the {statement.kind} is not a member of the co-op"
         )
@@ -138,6 +153,30 @@ def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the proposal is not known yet")
 
 
+def _validate_procedure(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    """Validate a statement such as an amendment or a proxy by trying it on the next block's state."""
+    state, proposal_id = validation.roster, statement.fields.get("proposal")
+    if proposal_id is not None and proposal_id not in state.polls and proposal_id not in state.outcomes:
+        _require_proposal(proposal_id, validation)  # It waits for the poll to open.
+    elif statement.kind == statements.AMENDMENT:
+        procedure.check_amendment(statement, replace(state, slot=state.slot + 1))  # It waits for endorsements.
+    else:
+        # The latest block can be months old, and a proxy's end is relative to the block that will record it.
+        time_ms = max(state.time_ms, validation.now_ms) if statement.kind == statements.PROXY else state.time_ms
+        procedure.STATEMENT_HANDLERS[statement.kind](statement, replace(state, slot=state.slot + 1, time_ms=time_ms))
+    return statement.kind.encode()
+
+
+def list_withdrawals(tx: Transaction) -> set[tuple[bytes, bytes]]:
+    """Return (proposal ID, author ID) for each withdrawal that no block records.
+
+    A proposal that is withdrawn before its poll opens never enters the chain.
+    """
+    items = tx.gossip_items.list_by_topic(statements.WITHDRAWAL.encode())
+    withdrawals = (statements.decode_statement(item.data) for item in items)
+    return {(withdrawal.fields["proposal"], withdrawal.member_id) for withdrawal in withdrawals}
+
+
 def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> bytes:
     poll = validation.roster.require_open_poll(ballot.fields["proposal"])
     polls.check_ballot(ballot, poll)
@@ -169,6 +208,11 @@ def _validate_ballot_list(statement: SignedStatement, validation: ValidationCont
     return poll.poll_id
 
 
+def _validate_trustee_message(message: SignedStatement, validation: ValidationContext) -> bytes:
+    trustees.check_message(message, validation.roster)
+    return message.kind.encode()
+
+
 # Consensus
 
 
@@ -197,7 +241,8 @@ def _require_teller(statement: SignedStatement, state: CoopState) -> None:
 
 def _validate_reconvene(statement: SignedStatement, validation: ValidationContext) -> bytes:
     parent = bytes(statement.fields["parent"])
-    if parent != validation.roster.block_id and not validation.tx.gossip_items.contains(parent):
+    proposals = map(blocks.parse_block, validation.iter_statements(CONSENSUS_TOPIC, statements.BLOCK))
+    if parent != validation.roster.block_id and all(block.block_id != parent for block in proposals):
         raise ProtocolError(
             RejectionReason.WRONG_PARENT, "the parent is neither the latest block nor a known block proposal"
         )
@@ -216,6 +261,16 @@ def _validate_status_change(statement: SignedStatement, validation: ValidationCo
     ):
         raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer statement")
     return statement.kind.encode()
+
+
+def _validate_ready(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    state = validation.roster
+    if statement.fields["slot"] > state.slot:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that the statement names is not known yet")
+    entry = state.members[statement.member_id]
+    if not presence.can_become_ready(entry, state) or statement.fields["until_ms"] < state.time_ms:
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the statement has expired, or the member cannot become ready")
+    return _validate_status_change(statement, validation)
 
 
 def _validate_attestation(statement: SignedStatement, validation: ValidationContext) -> bytes:
@@ -239,6 +294,7 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.BALLOT: _validate_ballot,
     statements.BALLOT_LIST: _validate_ballot_list,
     statements.EXHIBIT: _validate_ballot_list,
+    statements.TRUSTEE: _validate_trustee_message,
     statements.BLOCK: _validate_consensus_message,
     statements.ACCEPT: _validate_consensus_message,
     statements.SKIP: _validate_consensus_message,
@@ -246,6 +302,8 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.RECONVENE: _validate_reconvene,
     statements.LEAVE: _validate_status_change,
     statements.REACTIVATE: _validate_status_change,
+    statements.READY: _validate_ready,
     statements.RETURN: _validate_status_change,
     statements.ATTESTATION: _validate_attestation,
+    **dict.fromkeys(procedure.STATEMENT_HANDLERS, _validate_procedure),
 }

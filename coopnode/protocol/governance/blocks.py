@@ -1,7 +1,8 @@
 """Encoding of the genesis (the co-op's founding document), consensus blocks and finality certificates.
 
 A quorum of tellers' final votes for a block also finalizes its ancestors, so a certificate holds one or more blocks and
-the final votes for the last. Validation is in `block_validation`. See protocol/spec/consensus.md.
+the final votes for the last. Blocks are for members only. Outsiders get their headers, which commit to the actions by
+hash. Validation is in `block_validation`. See protocol/spec/consensus.md.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from coopnode.protocol import validation
@@ -19,13 +21,14 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import RuleRow, validate_charter
-from coopnode.protocol.governance.statements import BLOCK, FINAL, RECONVENE, SignedStatement
+from coopnode.protocol.governance.statements import BLOCK, FINAL, RECONVENE, STATEMENT_SCHEMAS, SignedStatement
 from coopnode.protocol.limits import (
     MAX_CERTIFICATE_BLOCKS,
     MAX_FOUNDERS,
     MAX_MESSAGE_BYTES,
     MAX_NAME_BYTES,
     MAX_POLICY_TEXT_BYTES,
+    MAX_PREDECESSORS,
     MAX_SIGNED_BYTES,
     MAX_STATEMENT_BYTES,
     MAX_TELLERS,
@@ -60,6 +63,7 @@ _GENESIS: dict[str, validation.FieldValidator] = {
     "charter": validate_charter,
     "policy": _validate_policy,
 }
+_GENESIS_OPTIONAL = {"predecessors": validation.array(validation.binary(32), 1, MAX_PREDECESSORS)}
 _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("body", validation.blob(1, MAX_STATEMENT_BYTES)),
     ("signatures", validation.array(validation.binary(64), 1, MAX_FOUNDERS)),
@@ -69,6 +73,19 @@ _CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("blocks", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_CERTIFICATE_BLOCKS)),
     ("finals", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_TELLERS)),
     ("calls", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, 10_000)),
+)
+_HEADER: tuple[tuple[str, validation.FieldValidator], ...] = (
+    *(
+        (name, STATEMENT_SCHEMAS[BLOCK].required[name])
+        for name in ("teller_epoch", "slot", "parent", "time_ms", "state")
+    ),
+    ("body", validation.binary(32)),
+)
+HEADERS = validation.array(validation.tuple_of(*_HEADER), 0, MAX_CERTIFICATE_BLOCKS)
+"""Validates a list of results of `BlockHeader.to_row`."""
+_HEADER_CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("headers", validation.array(validation.tuple_of(*_HEADER), 1, MAX_CERTIFICATE_BLOCKS)),
+    *_CERTIFICATE[1:],
 )
 
 
@@ -84,6 +101,16 @@ class CoopGenesis:
     """Voting rules that differ from the defaults, by class of decision."""
     policy: Mapping[str, int | str]
     bundle: bytes
+    predecessors: tuple[bytes, ...] = ()
+    """IDs of the co-ops that this one claims to continue, oldest first."""
+
+    @property
+    def origin_id(self) -> bytes:
+        """The ID of the oldest predecessor, or else the co-op ID.
+
+        Direct messages, goal room entries and testimonials are signed with it, so they remain valid in a successor.
+        """
+        return self.predecessors[0] if self.predecessors else self.coop_id
 
 
 def encode_genesis_body(
@@ -94,6 +121,7 @@ def encode_genesis_body(
     nonce: bytes,
     policy: Mapping[str, int | str],
     charter: Mapping[str, RuleRow] | None = None,
+    predecessors: Sequence[bytes] = (),
 ) -> bytes:
     """Encode the co-op's founding document (genesis), whose SHA-256 is the co-op ID."""
     return encode(
@@ -106,6 +134,7 @@ def encode_genesis_body(
             "nonce": nonce,
             "charter": {decision: list(rule) for decision, rule in (charter or {}).items()},
             "policy": dict(policy),
+            **({"predecessors": list(predecessors)} if predecessors else {}),
         }
     )
 
@@ -137,7 +166,7 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
         raise ProtocolError(RejectionReason.WRONG_COOP, "the genesis does not match the co-op ID")
     value = decode(body, MAX_STATEMENT_BYTES)
     validation.check_version(value, "a charter")
-    validation.check_fields(value, _GENESIS)
+    validation.check_fields(value, _GENESIS, _GENESIS_OPTIONAL)
     if value["founders"] != sorted(set(value["founders"])):
         raise ProtocolError(RejectionReason.NOT_CANONICAL, "the founders must be sorted and unique")
     identity_by_id = resolve_identities(log)
@@ -148,12 +177,27 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
         identity = identity_by_id.get(member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity of a founder is missing")
-        signed = SignedObject(signature, body)
-        signing.verify_object(signed, GENESIS_DOMAIN, coop_id, identity.get_key_for_epoch(identity.log[0].epoch))
+        _verify_founder_signature(SignedObject(signature, body), coop_id, identity)
         founders.append(identity)
+    predecessors = tuple(value.get("predecessors", ()))
     return CoopGenesis(
-        coop_id, value["name"], tuple(founders), value["time_ms"], value["charter"], value["policy"], bundle
+        coop_id,
+        value["name"],
+        tuple(founders),
+        value["time_ms"],
+        value["charter"],
+        value["policy"],
+        bundle,
+        predecessors,
     )
+
+
+def _verify_founder_signature(signed: SignedObject, coop_id: bytes, founder: MemberIdentity) -> None:
+    """Accept the founder's first or latest key. Someone who rotated keys before founding no longer has the first."""
+    try:
+        signing.verify_object(signed, GENESIS_DOMAIN, coop_id, founder.log[0].key)
+    except ProtocolError:
+        signing.verify_object(signed, GENESIS_DOMAIN, coop_id, founder.current.key)
 
 
 def resolve_identities(log: Iterable[bytes]) -> dict[bytes, MemberIdentity]:
@@ -168,22 +212,34 @@ def resolve_identities(log: Iterable[bytes]) -> dict[bytes, MemberIdentity]:
     return {member_id: identity.resolve_identity(member_log, member_id) for member_id, member_log in logs.items()}
 
 
-@dataclass(frozen=True, slots=True)
-class Block:
-    """A decoded block. Validate it with `validate_block`."""
+@dataclass(frozen=True)
+class BlockHeader:
+    """The public part of a block, from which its ID is computed."""
 
-    statement: SignedStatement
     teller_epoch: int
     slot: int
     parent: bytes
     time_ms: int
-    actions: tuple[dict[str, Any], ...]
     state_hash: bytes
+    body_hash: bytes
+    """ID of the block's signed statement. The statement's salt keeps outsiders from guessing the actions."""
 
-    @property
+    @cached_property
     def block_id(self) -> bytes:
-        """SHA-256 of the body: 32 bytes."""
-        return self.statement.statement_id
+        """SHA-256 of the encoded header: 32 bytes."""
+        return hashlib.sha256(encode(self.to_row())).digest()
+
+    def to_row(self) -> list[Any]:
+        """Return the header's fields in their wire order."""
+        return [self.teller_epoch, self.slot, self.parent, self.time_ms, self.state_hash, self.body_hash]
+
+
+@dataclass(frozen=True)
+class Block(BlockHeader):
+    """A decoded block. Validate it with `validate_block`."""
+
+    statement: SignedStatement
+    actions: tuple[dict[str, Any], ...]
 
     @property
     def leader(self) -> bytes:
@@ -191,11 +247,11 @@ class Block:
         return self.statement.member_id
 
 
-@dataclass(frozen=True, slots=True)
-class FinalityCertificate:
-    """Blocks with the votes that finalize them. Verify it with `verify_certificate`."""
+@dataclass(frozen=True)
+class HeaderCertificate:
+    """The public part of a finality certificate, as state proofs carry it."""
 
-    blocks: tuple[Block, ...]
+    blocks: tuple[BlockHeader, ...]
     """In chain order."""
     finals: tuple[SignedStatement, ...]
     """The tellers' votes to finalize the last block."""
@@ -203,17 +259,25 @@ class FinalityCertificate:
     """Members' signed calls to replace unresponsive tellers, if that happened."""
 
 
+@dataclass(frozen=True)
+class FinalityCertificate(HeaderCertificate):
+    """Blocks with the votes that finalize them. Verify it with `verify_certificate`."""
+
+    blocks: tuple[Block, ...]
+
+
 def parse_block(statement: SignedStatement) -> Block:
     """Return the block contained in a signed statement of kind `block`."""
     fields = statement.fields
     return Block(
-        statement,
         fields["teller_epoch"],
         fields["slot"],
         fields["parent"],
         fields["time_ms"],
-        tuple(fields["actions"]),
         fields["state"],
+        statement.statement_id,
+        statement,
+        tuple(fields["actions"]),
     )
 
 
@@ -224,12 +288,8 @@ def encode_certificate(
 
     Votes and calls are sorted by member ID.
     """
-    groups = [sorted(group, key=lambda statement: statement.member_id) for group in (finals, calls)]
     return encode(
-        [
-            [block.statement.signed.to_bytes() for block in blocks],
-            *([statement.signed.to_bytes() for statement in group] for group in groups),
-        ]
+        [[block.statement.signed.to_bytes() for block in blocks], _sort_by_author(finals), _sort_by_author(calls)]
     )
 
 
@@ -237,7 +297,27 @@ def decode_certificate(data: bytes) -> FinalityCertificate:
     """Decode a finality certificate without verifying it."""
     blocks, finals, calls = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _CERTIFICATE)
     return FinalityCertificate(
-        tuple(parse_block(statements.decode_statement_as(block, BLOCK)) for block in blocks),
-        tuple(statements.decode_statement_as(final, FINAL) for final in finals),
-        tuple(statements.decode_statement_as(call, RECONVENE) for call in calls),
+        tuple(map(parse_block, _decode_all(blocks, BLOCK))), _decode_all(finals, FINAL), _decode_all(calls, RECONVENE)
     )
+
+
+def encode_header_certificate(certificate: HeaderCertificate) -> bytes:
+    """Encode a certificate with headers in place of blocks. No action is included, even if the blocks are complete."""
+    headers = [header.to_row() for header in certificate.blocks]
+    return encode([headers, _sort_by_author(certificate.finals), _sort_by_author(certificate.calls)])
+
+
+def decode_header_certificate(data: bytes) -> HeaderCertificate:
+    """Decode a header certificate without verifying it."""
+    headers, finals, calls = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _HEADER_CERTIFICATE)
+    return HeaderCertificate(
+        tuple(BlockHeader(*row) for row in headers), _decode_all(finals, FINAL), _decode_all(calls, RECONVENE)
+    )
+
+
+def _sort_by_author(group: Iterable[SignedStatement]) -> list[bytes]:
+    return [statement.signed.to_bytes() for statement in sorted(group, key=lambda statement: statement.member_id)]
+
+
+def _decode_all(group: Iterable[bytes], kind: str) -> tuple[SignedStatement, ...]:
+    return tuple(statements.decode_statement_as(data, kind) for data in group)

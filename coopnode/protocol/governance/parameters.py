@@ -12,10 +12,13 @@ from dataclasses import dataclass
 from coopnode.protocol import allocation
 from coopnode.protocol.catalog import quota
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.charter import CHARTER, DAY_MS, NUMBER, ORDINARY, SECOND_MS, SPENDING
 
 CRITERION_PREFIX = "criterion_"
 """Prefix of the parameters that define a membership criterion as a yes/no question."""
+SECRECY_PREFIX = "secret_"
+"""Followed by a class of decision, the parameter that says whether its ballots are secret."""
 
 PolicyValue = int | str
 
@@ -56,6 +59,19 @@ def _build_quota_parameters() -> dict[str, PolicyParameter]:
         )
         for tier in quota.QuotaTier
         for name, (low, high) in quota.QUOTA_BOUNDS.items()
+    }
+
+
+def _build_secrecy_parameters() -> dict[str, PolicyParameter]:
+    """Secret ballots are the default for the classes of decision that are about a person."""
+    impersonal = (ORDINARY, NUMBER, SPENDING, CHARTER)
+    return {
+        SECRECY_PREFIX + decision: PolicyParameter(
+            "optional" if decision in impersonal else "default",
+            f"whether secret ballots are optional, the default or required for '{decision}' decisions",
+            choices=("optional", "default", "required"),
+        )
+        for decision in charter.DEFAULT_RULES
     }
 
 
@@ -103,7 +119,21 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "admission": PolicyParameter(
         "invitation", "whether new members are admitted by invitation or by vote", choices=("invitation", "vote")
     ),
+    "publicity": PolicyParameter(
+        "members",
+        "who sees named ballots, discussion and proposals about a person in later votes",
+        choices=("members", "public"),
+    ),
     "seconders": PolicyParameter(0, "number of seconders required to bring a proposal to a vote", 0, 20),
+    "recuse_payee": PolicyParameter(
+        "yes", "whether the payee of a spending proposal is excluded from the vote on it", choices=("yes", "no")
+    ),
+    "recuse_subject": PolicyParameter(
+        "yes",
+        "whether a member is excluded from the vote on their own suspension, expulsion or recall",
+        choices=("yes", "no"),
+    ),
+    "max_proxies": PolicyParameter(2, "number of proxies that one member can hold (0 for no proxy voting)", 0, 10),
     "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
     "poll_extension_ms": PolicyParameter(
@@ -122,9 +152,28 @@ PARAMETERS: dict[str, PolicyParameter] = {
         SECOND_MS,
         90 * DAY_MS,
     ),
+    "reconvene_majority_ms": PolicyParameter(
+        30 * DAY_MS,
+        "time that unresponsive tellers have to return after a majority of the members calls to reconvene",
+        SECOND_MS,
+        366 * DAY_MS,
+    ),
+    "teller_silence_ms": PolicyParameter(
+        7 * DAY_MS, "time without a heartbeat after which a member cannot be a teller", 4 * SECOND_MS, 366 * DAY_MS
+    ),
+    "member_silence_ms": PolicyParameter(
+        30 * DAY_MS, "time without a heartbeat after which a member becomes dormant", 4 * SECOND_MS, 3_660 * DAY_MS
+    ),
     "ballot_grace_ms": PolicyParameter(
         30 * SECOND_MS, "time after a poll closes for ballots to reach all tellers before they are listed", 0, DAY_MS
     ),
+    "trustee_step_ms": PolicyParameter(
+        DAY_MS // 4, "time that trustees have for each step of making a secret poll's key", SECOND_MS, 7 * DAY_MS
+    ),
+    "decryption_ms": PolicyParameter(
+        14 * DAY_MS, "time that trustees have to decrypt a secret poll before it is held again", SECOND_MS, 90 * DAY_MS
+    ),
+    **_build_secrecy_parameters(),
     **RANKING_PARAMETERS,
     **_build_quota_parameters(),
 }

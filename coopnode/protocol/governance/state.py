@@ -7,11 +7,12 @@ state and single entries can be proved. See protocol/spec/consensus.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+import hashlib
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from heapq import nsmallest
-from typing import Any
+from typing import Any, NamedTuple
 
 from coopnode.protocol.catalog import incremental_trie, trie
 from coopnode.protocol.catalog.incremental_trie import IncrementalTrie
@@ -22,7 +23,7 @@ from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.charter import VotingRule, resolve_rules
 from coopnode.protocol.governance.parameters import PolicyValue
-from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
 from coopnode.protocol.limits import MAX_TELLERS
 
@@ -32,13 +33,14 @@ NEWCOMER = "newcomer"
 ASSOCIATE = "associate"
 """Can trade but has no vote."""
 DORMANT = "dormant"
-"""Has not voted for a long time and is excluded from quorums until reactivated."""
+"""Has not voted, or their node has been silent, for a long time. Is excluded from quorums until reactivated."""
 LEFT = "left"
 EXPELLED = "expelled"
 CURRENT_STATUSES = frozenset({ACTIVE, NEWCOMER, ASSOCIATE, DORMANT})
 
 MAX_MEMBERS_ALL_TELLERS = 6
 TELLER_SEATS = (4, 7, 10, 13)
+ABSENCES_KEY = b"absences"
 
 
 @dataclass(frozen=True)
@@ -58,11 +60,16 @@ class MemberEntry:
     since_ms: int
     """Time of admission or reinstatement."""
     absent_since_ms: int = 0
-    """Closing time of the first poll missed since the member last voted; 0 if they voted in the latest."""
+    """Closing time of the first poll missed since the member last voted; 0 if they voted in the latest.
+
+    For members only, so it is hashed under ABSENCES_KEY and not in this entry's `row`.
+    """
     suspended_until_ms: int = 0
     """Until then the member cannot sell or vote but can still publish signed statements; 0 if not suspended."""
     fault_slot: int = 0
     """Latest consensus round in which this teller is proved to have signed conflicting messages."""
+    ready_ms: int | None = None
+    """When a block recorded that the member's node runs and has caught up; None if it is not known to run."""
 
     @property
     def is_current(self) -> bool:
@@ -74,13 +81,15 @@ class MemberEntry:
         """Whether the member can vote now."""
         return self.status == ACTIVE and not self.suspended_until_ms
 
+    def without_readiness(self, slot: int, status: str | None = None) -> MemberEntry:
+        """Return the entry of a member who has to become ready anew from `slot` on, optionally with a new status."""
+        return replace(self, status=status or self.status, since_slot=slot, ready_ms=None)
+
     @property
     def row(self) -> tuple[bytes, bytes]:
         """The entry's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.status, self.key, self.epoch, self.identity_id, self.sponsor, self.since_slot, self.since_ms]
-        return b"member/" + self.member_id, encode(
-            [*value, self.absent_since_ms, self.suspended_until_ms, self.fault_slot]
-        )
+        return b"member/" + self.member_id, encode([*value, self.suspended_until_ms, self.fault_slot, self.ready_ms])
 
 
 @dataclass(frozen=True)
@@ -97,12 +106,14 @@ class PollOutcome:
     eligible_count: int
     chosen: tuple[int, ...]
     """Winning options in order, the median for a numeric poll, or empty for a motion."""
+    amendment_id: bytes | None = None
+    """The amendment with the final wording, if the proposal was amended."""
 
     @property
     def row(self) -> tuple[bytes, bytes]:
         """The outcome's key and encoded value in the Merkle trie of the co-op state."""
         value = [self.decision, self.result.value, self.slot, self.time_ms, self.voters, self.eligible_count]
-        return b"outcome/" + self.poll_id, encode([*value, list(self.chosen)])
+        return b"outcome/" + self.poll_id, encode([*value, list(self.chosen), self.amendment_id])
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +133,16 @@ class AttestationEntry:
     until_ms: int
 
 
+class ProxyEntry(NamedTuple):
+    """A member's latest `proxy` statement. It is kept after a revocation, so that older ones cannot be replayed."""
+
+    holder_id: bytes | None
+    since_ms: int
+    until_ms: int
+    epoch: int
+    revision: int
+
+
 class MemberRoster(dict[bytes, MemberEntry]):
     """Roster entries by member ID, with cached views. Shared between states while it is unchanged."""
 
@@ -136,11 +157,17 @@ class MemberRoster(dict[bytes, MemberEntry]):
         return tuple(sorted(entry.member_id for entry in self.values() if entry.is_active))
 
     @cached_property
+    def teller_candidates(self) -> frozenset[bytes]:
+        """IDs of the active members who are ready. If none is, all active members, so that there is always a teller."""
+        ready = frozenset(entry.member_id for entry in self.values() if entry.is_active and entry.ready_ms is not None)
+        return ready or frozenset(self.active)
+
+    @cached_property
     def seniors(self) -> tuple[bytes, ...]:
-        """IDs of the most senior active members, who serve as tellers if too few tellers are elected."""
-        active = (entry for entry in self.values() if entry.is_active)
+        """IDs of the most senior teller candidates, in order. They serve if too few tellers are elected."""
+        candidates = map(self.__getitem__, self.teller_candidates)
         first = nsmallest(
-            2 * MAX_TELLERS, active, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
+            2 * MAX_TELLERS, candidates, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
         )
         return tuple(entry.member_id for entry in first)
 
@@ -154,6 +181,12 @@ class MemberRoster(dict[bytes, MemberEntry]):
     def suspended(self) -> tuple[MemberEntry, ...]:
         """Entries of suspended members."""
         return tuple(entry for entry in self.values() if entry.suspended_until_ms)
+
+    @cached_property
+    def absences(self) -> bytes:
+        """Each absent member's ID followed by their `absent_since_ms` in 8 bytes, in order of ID."""
+        absent = sorted((entry.member_id, entry.absent_since_ms) for entry in self.values() if entry.absent_since_ms)
+        return b"".join(member_id + since_ms.to_bytes(8, "big") for member_id, since_ms in absent)
 
     @cached_property
     def second_member_since_ms(self) -> int:
@@ -193,10 +226,16 @@ class CoopState:
     attested: Mapping[tuple[bytes, str], tuple[AttestationEntry, ...]] = field(default_factory=dict)
     """(member ID, criterion) -> attestations, sorted by attester."""
     invitation_uses: Mapping[bytes, int] = field(default_factory=dict)
+    proxies: Mapping[bytes, ProxyEntry] = field(default_factory=dict)
+    """By giver ID."""
+    resignations: Mapping[tuple[bytes, str], tuple[int, ...]] = field(default_factory=dict)
+    """(member ID, office) -> the times at which the member resigned from it."""
+    absence_salt: bytes = field(default=b"", compare=False)
+    """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
-        default=StateHashCache(({},) * 8, incremental_trie.EMPTY_TRIE), compare=False, repr=False
+        default=StateHashCache(({},) * 10, incremental_trie.EMPTY_TRIE), compare=False, repr=False
     )
     """Hashes of this state or an ancestor, so that unchanged entries are not hashed again."""
 
@@ -213,11 +252,10 @@ class CoopState:
     @cached_property
     def tellers(self) -> tuple[bytes, ...]:
         """IDs of the tellers in leader rotation order."""
-        seats = count_teller_seats(len(self.active), parameters.get_int_parameter(self.policy, "teller_seats"))
-        if seats == len(self.active):
-            return self.active
-        # Seats without an active elected teller go to the most senior members.
-        elected = [member_id for member_id in self.elected if self.is_active(member_id)]
+        candidates = self.members.teller_candidates
+        seats = count_teller_seats(len(candidates), parameters.get_int_parameter(self.policy, "teller_seats"))
+        # Seats without an available elected teller go to the most senior candidates.
+        elected = [member_id for member_id in self.elected if member_id in candidates]
         return tuple(sorted(list(dict.fromkeys([*elected[:seats], *self.members.seniors]))[:seats]))
 
     @cached_property
@@ -292,7 +330,7 @@ class CoopState:
     def require_open_poll(self, poll_id: bytes) -> PollState:
         """Return a poll that accepts ballots. Raises ProtocolError (poll_closed, unknown_proposal)."""
         poll = self.polls.get(poll_id)
-        if poll_id in self.outcomes or (poll is not None and poll.due_ms is None):
+        if poll_id in self.outcomes or (poll is not None and poll.has_closed):
             raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll has ended")
         if poll is None:
             raise ProtocolError(
@@ -324,8 +362,8 @@ class CoopState:
 
     def with_outcome(self, poll: PollState, result: PollResult) -> CoopState:
         """Return the state with the poll closed and its last count recorded as the outcome."""
-        assert poll.last_count is not None, "a poll cannot end without a count"
-        summary = (poll.last_count.voters, len(poll.voters), poll.last_count.chosen)
+        count, amendment = poll.last_count or InterimResult(False, False, (), 0), poll.revisions.amendment
+        summary = (count.voters, len(poll.voters), count.chosen, None if amendment is None else amendment.statement_id)
         outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
         polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}
         return replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
@@ -348,8 +386,10 @@ class CoopState:
                     changes[entry[: trie.HASH_BYTES]] = entry
             for key in previous.keys() - current.keys():
                 changes[trie.make_entry(*encode_row(key, previous[key]))[: trie.HASH_BYTES]] = None
-        entry = trie.make_entry(*self._tellers_row())
-        changes[entry[: trie.HASH_BYTES]] = entry
+        changes[hashlib.sha256(ABSENCES_KEY).digest()] = None
+        for row in self._iter_single_rows():
+            entry = trie.make_entry(*row)
+            changes[entry[: trie.HASH_BYTES]] = entry
         hashed = StateHashCache(tables, self.hashed.tree.with_changes(changes))
         object.__setattr__(self, "hashed", hashed)  # Inherited by derived states.
         return hashed.tree.hash
@@ -358,12 +398,14 @@ class CoopState:
         """Return all (key, value) entries of the state, from which it can be hashed or restored."""
         tables = [(encode_row, getattr(self, name)) for name, encode_row in _TABLE_ENCODERS.items()]
         return [
-            self._tellers_row(),
+            *self._iter_single_rows(),
             *(encode_row(key, value) for encode_row, table in tables for key, value in table.items()),
         ]
 
-    def _tellers_row(self) -> tuple[bytes, bytes]:
-        return b"tellers", encode([self.teller_epoch, list(self.tellers), list(self.elected), self.elected_until_ms])
+    def _iter_single_rows(self) -> Iterator[tuple[bytes, bytes]]:
+        yield b"tellers", encode([self.teller_epoch, list(self.tellers), list(self.elected), self.elected_until_ms])
+        if self.members.absences:
+            yield ABSENCES_KEY, encode([self.absence_salt, self.members.absences])
 
 
 _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
@@ -381,18 +423,20 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
         encode([[entry.attester_id, entry.until_ms] for entry in attestations]),
     ),
     "invitation_uses": lambda invitation, uses: (b"invitation/" + invitation, encode(uses)),
+    "proxies": lambda giver_id, entry: (b"proxy/" + giver_id, encode(list(entry))),
+    "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
 }
 """State attribute -> function that encodes one of its items as a (key, value) entry."""
 
 
-def count_teller_seats(active_count: int, configured_seats: int) -> int:
-    """Return the number of tellers. In a co-op with up to six active members, all of them are tellers.
+def count_teller_seats(candidate_count: int, configured_seats: int) -> int:
+    """Return the number of tellers. With up to six teller candidates, all of them are tellers.
 
     Larger co-ops have 4, 7, 10 or 13, depending on their size and `configured_seats`.
     """
-    if active_count <= MAX_MEMBERS_ALL_TELLERS:
-        return active_count
-    return max(size for size in TELLER_SEATS if size <= max(TELLER_SEATS[0], min(active_count, configured_seats)))
+    if candidate_count <= MAX_MEMBERS_ALL_TELLERS:
+        return candidate_count
+    return max(size for size in TELLER_SEATS if size <= max(TELLER_SEATS[0], min(candidate_count, configured_seats)))
 
 
 def create_genesis_state(genesis: CoopGenesis) -> CoopState:
@@ -408,6 +452,7 @@ def create_genesis_state(genesis: CoopGenesis) -> CoopState:
             None,
             0,
             time_ms,
+            ready_ms=time_ms,
         )
         for founder in genesis.founders
     )

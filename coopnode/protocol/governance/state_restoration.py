@@ -6,40 +6,85 @@ state hash before they are parsed. See protocol/spec/consensus.md.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import hashlib
+import struct
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.blocks import Block, CoopGenesis
+from coopnode.protocol.governance import statements, visibility
+from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
+from coopnode.protocol.governance.revisions import parse_revisions, revise_proposal
+from coopnode.protocol.governance.secret_ballots.progress import parse_progress
 from coopnode.protocol.governance.state import (
+    ABSENCES_KEY,
     AttestationEntry,
     CoopState,
     MemberEntry,
     MemberRoster,
     PolicyEntry,
     PollOutcome,
+    ProxyEntry,
 )
 
-ENTRY_KINDS = ("member", "poll", "outcome", "policy", "charter", "office", "attested", "invitation")
+ENTRY_KINDS = (
+    "member",
+    "poll",
+    "outcome",
+    "policy",
+    "charter",
+    "office",
+    "attested",
+    "invitation",
+    "proxy",
+    "resigned",
+)
 
 
-def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: Block) -> CoopState:
+def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
     """Rebuild the co-op state after a finalized block from the state's (key, value) entries.
 
     Raises ProtocolError (wrong_state) unless the entries match the block's state hash.
     """
     encoded = dict(entries)
-    if trie.hash_subtree(trie.make_entries(encoded.items()), 0) != block.state_hash:
+    _check_state_hash(trie.make_entries(encoded.items()), block)
+    return _parse_state(encoded, genesis, block)
+
+
+def restore_public_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
+    """Rebuild the public part of the state after a block from the result of `visibility.redact_state`.
+
+    No block can be applied to the result, because it lacks entries such as the polls. Raises ProtocolError
+    (wrong_state) unless the entries match the block's state hash.
+    """
+    redacted = dict(entries)
+    public = {key: value for key, value in redacted.items() if visibility.is_public_key(key)}
+    digests = [
+        trie.make_entry(key, value) if key in public else hashlib.sha256(key).digest() + value
+        for key, value in redacted.items()
+    ]
+    if any(len(digest) != trie.ENTRY_BYTES for digest in digests):
+        raise ProtocolError(RejectionReason.WRONG_STATE, "a members-only entry must be given as its hash and size")
+    _check_state_hash(b"".join(sorted(digests)), block)
+    return _parse_state(public, genesis, block)
+
+
+def _check_state_hash(digests: bytes, block: BlockHeader) -> None:
+    if trie.hash_subtree(digests, 0) != block.state_hash:
         raise ProtocolError(RejectionReason.WRONG_STATE, "the snapshot does not match the block's state hash")
+
+
+def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
     by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
     values = {key: decode(data, len(data)) for key, data in encoded.items()}
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")
+    absence_salt, packed = values.pop(ABSENCES_KEY, (b"", b""))
+    absences = dict(struct.iter_unpack(f">{MEMBER_ID_BYTES}sQ", packed))
     for key, value in values.items():
         kind, _, rest = key.partition(b"/")
         by_kind[kind.decode()][rest] = value
@@ -50,7 +95,9 @@ def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, 
         block_id=block.block_id,
         time_ms=block.time_ms,
         teller_epoch=teller_epoch,
-        members=MemberRoster((key, parse_member_entry(key, value)) for key, value in by_kind["member"].items()),
+        members=MemberRoster(
+            (key, parse_member_entry(key, value, absences.get(key, 0))) for key, value in by_kind["member"].items()
+        ),
         policy_entries={key.decode(): PolicyEntry(*value) for key, value in by_kind["policy"].items()},
         charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
         elected=tuple(elected),
@@ -68,18 +115,28 @@ def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, 
             for key, value in by_kind["attested"].items()
         },
         invitation_uses=by_kind["invitation"],
+        proxies={key: ProxyEntry(*value) for key, value in by_kind["proxy"].items()},
+        resignations={
+            (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
+            for key, value in by_kind["resigned"].items()
+        },
+        absence_salt=absence_salt,
     )
 
 
-def parse_member_entry(member_id: bytes, row: list[Any]) -> MemberEntry:
+def parse_member_entry(member_id: bytes, row: list[Any], absent_since_ms: int = 0) -> MemberEntry:
     """Return a roster entry from its decoded state value."""
-    status, key, epoch, identity_id, *rest = row
-    return MemberEntry(member_id, status, identity_id, key, epoch, *rest)
+    status, key, epoch, identity_id, sponsor, since_slot, since_ms, *rest = row
+    return MemberEntry(
+        member_id, status, identity_id, key, epoch, sponsor, since_slot, since_ms, absent_since_ms, *rest
+    )
 
 
 def _parse_outcome(poll_id: bytes, row: list[Any]) -> PollOutcome:
-    decision, result, slot, time_ms, voters, eligible_count, chosen = row
-    return PollOutcome(poll_id, decision, PollResult(result), slot, time_ms, voters, eligible_count, tuple(chosen))
+    decision, result, slot, time_ms, voters, eligible_count, chosen, amendment_id = row
+    return PollOutcome(
+        poll_id, decision, PollResult(result), slot, time_ms, voters, eligible_count, tuple(chosen), amendment_id
+    )
 
 
 def _parse_poll(row: list[Any]) -> PollState:
@@ -98,9 +155,12 @@ def _parse_poll(row: list[Any]) -> PollState:
         last_count,
         *rest,
     ) = row
-    is_extended, is_reopened, enact_ms, chosen = rest
+    is_extended, is_reopened, enact_ms, chosen, revisions_row, interested_id, proxies, secret = rest
+    revisions = parse_revisions(revisions_row)
     return PollState(
-        proposal=statements.decode_statement(proposal),
+        proposal=revise_proposal(
+            statements.decode_statement(proposal), revisions.amendment, dict(revisions.nominations)
+        ),
         decision=decision,
         rule=parse_rule(rule),
         slot=slot,
@@ -119,4 +179,8 @@ def _parse_poll(row: list[Any]) -> PollState:
         is_reopened=is_reopened,
         enact_at_ms=enact_ms,
         chosen=tuple(chosen),
+        revisions=revisions,
+        interested_id=interested_id,
+        proxies=tuple(map(tuple, proxies)),
+        secret=None if secret is None else parse_progress(secret),
     )

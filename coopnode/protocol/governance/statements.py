@@ -18,6 +18,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS
 from coopnode.protocol.limits import (
     BALLOT_LIST_PART_IDS,
     MAX_BALLOT_LIST_PARTS,
@@ -36,24 +37,33 @@ from coopnode.protocol.limits import (
     MAX_OPTIONS,
     MAX_RELAYS,
     MAX_REPLICA_BYTES,
+    MAX_SECRET_BALLOT_BYTES,
     MAX_SIGNED_BYTES,
     MAX_STATEMENT_BYTES,
     MAX_TEXT_BYTES,
     MAX_TITLE_BYTES,
+    MAX_TRUSTEE_DATA_BYTES,
 )
 
 CONTACT, INVITATION, APPLICATION = "contact", "invitation", "application"
 PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "comment", "outcome"
-BALLOT_LIST, EXHIBIT = "ballot_list", "exhibit"
+BALLOT_LIST, EXHIBIT, TRUSTEE = "ballot_list", "exhibit", "trustee"
+WITHDRAWAL, AMENDMENT, ENDORSEMENT = "withdrawal", "amendment", "endorsement"
+NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignation", "proxy"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
+READY, HEARTBEAT = "ready", "heartbeat"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
+SALT_BYTES = 16
+_SALT = validation.binary(SALT_BYTES)
+"""Random bytes in a statement whose ID is public, so that nobody can confirm a guess about its content."""
 _SLOT = validation.integer(1, 2**48)
 _CHAIN_SLOT = validation.integer(0, 2**48)
 _TELLER_EPOCH = validation.integer(0, 2**48)
+_GROUP = validation.packed_array(32, 1)
 
 HEADER_FIELDS: dict[str, validation.FieldValidator] = {
     "v": validation.integer(0, 255),
@@ -71,8 +81,10 @@ def _validate_endpoint(value: Any, name: str) -> None:
 
 
 def _validate_choice(value: Any, name: str) -> None:
-    """Validate a ballot's choice: a string, an integer or a list of option indexes, depending on the voting method."""
-    if type(value) is str:
+    """Validate a ballot's choice: a string, an integer, a list of option indexes or, if it is secret, bytes."""
+    if type(value) is bytes:
+        validation.blob(1, MAX_SECRET_BALLOT_BYTES)(value, name)
+    elif type(value) is str:
         validation.text(1, 32)(value, name)
     elif type(value) is int:
         validation.integer(-(2**53), 2**53)(value, name)
@@ -99,6 +111,14 @@ class StatementSchema:
     allow_extra: bool = False
 
 
+_WORDING: dict[str, validation.FieldValidator] = {
+    "title": validation.text(1, MAX_TITLE_BYTES),
+    "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+    "options": validation.array(validation.text(1, 100), 0, MAX_OPTIONS),
+    "seats": validation.integer(1, MAX_OPTIONS),
+    "effect": _validate_effect,
+}
+
 STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     # How to reach a member's node. Unknown fields are ignored for forward compatibility.
     CONTACT: StatementSchema(
@@ -120,25 +140,49 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     ),
     PROPOSAL: StatementSchema(
         {
-            "title": validation.text(1, MAX_TITLE_BYTES),
-            "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+            **_WORDING,
             "method": validation.text(1, 32),
-            "options": validation.array(validation.text(1, 100), 0, MAX_OPTIONS),
-            "seats": validation.integer(1, MAX_OPTIONS),
             # Applies only if longer than the charter's voting window.
             "window_ms": _MS,
             "hidden": validation.boolean,
             "review_ms": _MS,
-            "effect": _validate_effect,
         },
         # Each proposal has its own slot, so it cannot be edited.
         slot_fields=("epoch", "revision"),
+        # The requested dates for voting come with the IANA time zone in which to show them.
+        optional={
+            "salt": _SALT,
+            "secret": validation.boolean,
+            "opens_ms": _MS,
+            "closes_ms": _MS,
+            "time_zone": validation.text(1, 64),
+        },
     ),
+    WITHDRAWAL: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
+    # A complete substitute for the wording. `base` is the proposal, or the latest amendment that a majority adopted.
+    AMENDMENT: StatementSchema(
+        {"proposal": _HASH, "base": _HASH, **_WORDING}, slot_fields=("proposal",), optional={"salt": _SALT}
+    ),
+    ENDORSEMENT: StatementSchema(
+        {"proposal": _HASH, "base": _HASH, "amendment": _HASH}, slot_fields=("proposal", "amendment")
+    ),
+    NOMINATION: StatementSchema({"proposal": _HASH, "candidate": _MEMBER}, slot_fields=("proposal", "candidate")),
+    CANDIDACY: StatementSchema({"proposal": _HASH, "accept": validation.boolean}, slot_fields=("proposal",)),
+    RESIGNATION: StatementSchema(
+        {"office": validation.text(1, MAX_NAME_BYTES), "until_ms": _MS}, slot_fields=("office",)
+    ),
+    # Without a holder, it revokes the author's proxy.
+    PROXY: StatementSchema({"until_ms": _MS}, optional={"holder": _MEMBER}),
     SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     BALLOT: StatementSchema(
         {"proposal": _HASH, "choice": _validate_choice},
         slot_fields=("proposal",),
-        optional={"reason": validation.text(1, 2000), "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS)},
+        optional={
+            "reason": validation.text(1, 2000),
+            "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS),
+            "version": validation.integer(1, 2**32),
+            "election": _HASH,
+        },
     ),
     # The ballots that a teller had received by closing time; see `ballot_timeliness`.
     BALLOT_LIST: StatementSchema(
@@ -163,6 +207,16 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "ballots": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 256),
         },
         slot_fields=("poll", "count_index", "part"),
+    ),
+    # A step of a secret poll's key generation or decryption. Blocks name these by ID, so none may replace another.
+    TRUSTEE: StatementSchema(
+        {
+            "poll": _HASH,
+            "attempt": validation.integer(0, 2**32),
+            "step": validation.one_of(*TRUSTEE_STEPS),
+            "data": validation.blob(1, MAX_TRUSTEE_DATA_BYTES),
+        },
+        slot_fields=(SLOT_BY_ID,),
     ),
     COMMENT: StatementSchema(
         {
@@ -219,6 +273,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "state": _HASH,
         },
         slot_fields=(SLOT_BY_ID,),
+        optional={"salt": _SALT},
     ),
     ACCEPT: StatementSchema(
         {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "block": _HASH}, slot_fields=("teller_epoch", "slot", "block")
@@ -228,7 +283,10 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "block": _HASH}, slot_fields=("teller_epoch", "slot", "block")
     ),
     RETURN: StatementSchema({"slot": _CHAIN_SLOT, "nonce": validation.binary(16)}),
-    RECONVENE: StatementSchema({"parent": _HASH, "updated_at_ms": _MS}),
+    READY: StatementSchema({"slot": _CHAIN_SLOT, "until_ms": _MS}),
+    HEARTBEAT: StatementSchema({"updated_at_ms": _MS, "group": _GROUP}),
+    # A call has an empty group. Confirmations of different groups are all kept, as evidence.
+    RECONVENE: StatementSchema({"parent": _HASH, "updated_at_ms": _MS, "group": _GROUP}, slot_fields=("group",)),
 }
 
 
@@ -261,6 +319,11 @@ class SignedStatement:
 def compute_slot(kind: str, member_id: bytes, *values: Any) -> bytes:
     """Hash a signed statement's kind, author and subject into its slot key. Only the newest per key is kept."""
     return hashlib.sha256(encode([kind, member_id, *values])).digest()
+
+
+def is_salted(kind: str) -> bool:
+    """Return whether the author of a statement of this kind must add SALT_BYTES random bytes as its `salt`."""
+    return "salt" in (STATEMENT_SCHEMAS[kind].optional or {})
 
 
 def sign_statement(

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cache
+from zoneinfo import available_timezones
 
 from aiohttp import web
 
@@ -17,27 +19,32 @@ from coopnode.governance import ballot_status
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
 from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.procedure.schemas import ProposalProcedure
+from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
 from coopnode.governance.rpc_schemas import (
     BallotStatus,
     CastBallot,
     CommentOnProposal,
     CreateProposal,
+    ExportSecretPoll,
     GetProposal,
     ProposalView,
     SecondProposal,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.statements import SECOND, decode_statement
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.procedure import list_other_voters
 from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
 
 ABSTAIN = "abstain"
-COMMON_FIELDS = ("title", "text", "voting_period", "hidden", "review")
+COMMON_FIELDS = ("title", "text", "voting_period", "opens", "closes", "time_zone", "ballots", "hidden", "review")
 """Fields shared by all proposal forms."""
 
 
@@ -54,6 +61,11 @@ class BallotForm:
     """The value entered in a numeric poll."""
     option_values: list[str]
     reason: str
+    is_against_others: bool
+    """Whether the ballot in an election has the box for voting against candidates checked."""
+    procedure: ProposalProcedure
+    nominees: list[tuple[str, str]]
+    """(ID, name) of the members who can still be nominated."""
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -64,9 +76,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         proposal_id = request.match_info["id"]
         proposal = await admin.node.execute(GetProposal(proposal_id))
         choice = _parse_ballot(proposal, form)
+        if form.get("against"):
+            chosen = choice if isinstance(choice, list) else []
+            choice = governance_parsing.reject_other_candidates(chosen, proposal.method, len(proposal.options))
         await admin.node.execute(CastBallot(proposal_id, choice, form.get("reason", "").strip()))
         await confirm_ballots(admin.node)
         return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
+
+    async def export_secret_poll(request: web.Request) -> web.StreamResponse:
+        """Download a secret poll as a Belenios archive."""
+        await fetch_export_records(admin.node, admin.node.forwarder, request.match_info["id"])
+        export = await admin.node.execute(ExportSecretPoll(request.match_info["id"]))
+        headers = {"Content-Disposition": f'attachment; filename="{export.file_name}"'}
+        return web.Response(body=export.archive, content_type="application/x-tar", headers=headers)
 
     async def second_proposal(request: web.Request, _: Form) -> web.StreamResponse:
         """Second a proposal."""
@@ -106,6 +128,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "kind": proposal_form,
                 "rule": rules.get(proposal_form.decision),
                 "form": values,
+                "time_zones": _list_time_zones(),
                 "error_message": error_message,
             }
 
@@ -135,6 +158,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     options=question.options,
                     seats=question.seats,
                     window_ms=window_ms,
+                    opens=form.get("opens", "").strip(),
+                    closes=form.get("closes", "").strip(),
+                    time_zone=form.get("time_zone", "").strip(),
+                    secret={"secret": True, "open": False}.get(form.get("ballots", "")),
                     hidden=form.get("hidden") == "1",
                     review_ms=review_ms,
                 )
@@ -146,9 +173,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment)
+    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll)
     yield admin.form_route("/admin/reconvene", call_to_reconvene)
     yield admin.page_route("/admin/propose", show_proposal_form)
     yield admin.form_route("/admin/propose", submit_proposal)
+
+
+@cache
+def _list_time_zones() -> list[str]:
+    return sorted(name for name in available_timezones() if "/" in name and not name.startswith("Etc/"))
 
 
 def build_ballot_form(
@@ -163,7 +196,14 @@ def build_ballot_form(
     if number and isinstance(status.choice, int) and parameter.endswith("_bp"):
         number = format_scaled(status.choice, 2)  # the field's label has the percent sign
     statements = (decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal_id))
+    procedure = serialize_procedure(tx, context, governance, proposal)
+    candidates = (candidate.member for candidate in procedure.candidates)
+    choice = status.choice if isinstance(status.choice, list) else None
+    rejecting = governance_parsing.reject_other_candidates([], details.method, len(details.options))
     return BallotForm(
+        is_against_others=choice is not None and (choice[-1:] if details.method == "ranked" else choice) == rejecting,
+        procedure=procedure,
+        nominees=list_other_voters(governance, *candidates) if procedure.can_nominate else [],
         status=status,
         is_proposer=proposal.member_id == context.member_id,
         has_seconded=any(
@@ -191,6 +231,8 @@ def _parse_ballot(proposal: ProposalView, form: Form) -> BallotChoice:
     if method == "approval":
         chosen = sorted({int(value) for value in text.split() if value.isdecimal() and len(value) < 4})
         return chosen or ABSTAIN
+    if proposal.secrecy.values and text.isdecimal() and len(text) < 20:
+        return int(text)  # from a list, in the parameter's own unit
     if not options:
         # A bare number is in the unit shown on the form.
         return text + form.get("unit", "")[:1] if re.fullmatch(r"[0-9]+([.,][0-9]+)?", text) else text

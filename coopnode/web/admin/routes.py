@@ -28,11 +28,13 @@ from coopnode.web.admin import (
     login,
     orders,
     payments,
+    procedure,
     profile,
     reorder,
     rfqs,
     shipping,
     storefronts,
+    succession,
     taxes,
     tenant_export,
     treasury,
@@ -71,6 +73,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         goal_rooms,
         rfqs,
         governance,
+        succession,
+        procedure,
         tenant_export,
     ):
         yield from module.create_routes(admin)

@@ -106,6 +106,9 @@ class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
     after: Annotated[
         str, Meta(pattern="^([0-9a-f]{40})?$", description="Return only ballots of voters after this member ID.")
     ] = ""
+    kind: Annotated[
+        Literal["ballot", "trustee"], Meta(description="`trustee` lists a secret poll's trustee messages instead.")
+    ] = "ballot"
 
 
 LISTINGS = ApiEndpoint(
@@ -316,7 +319,7 @@ PROPOSALS = ApiEndpoint(
 PROPOSAL = ApiEndpoint(
     "proposal",
     "/api/v1/proposals/{id}",
-    "Get a proposal with its text, rule, ballots, comments and minutes.",
+    "Get a proposal with its rule and minutes, and as much of its text, ballots and comments as is public.",
     governance_schemas.ProposalDetailResponse,
     can_return_404=True,
 )
@@ -388,22 +391,12 @@ GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     requires_coop=False,
     can_return_404=True,
 )
-BLOCKS: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "blocks",
-    "/coop/v1/blocks",
-    "List finalized blocks with the identity statements needed to verify them.",
+ROSTER_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
+    "roster_proof",
+    "/coop/v1/roster",
+    "Get the roster, charter and policy with a proof; empty if no block after the given one is finalized.",
     query_type=BlockListRequest,
     media_type=MSGPACK,
-    requires_coop=False,
-)
-BALLOTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "ballots",
-    "/coop/v1/ballots/{poll}",
-    "List the counted ballots of a closed poll, ordered by voter.",
-    query_type=BallotListRequest,
-    media_type=MSGPACK,
-    requires_coop=False,
-    can_return_404=True,
 )
 OPENAPI_DOCUMENT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False

@@ -23,6 +23,7 @@ from coopnode.common.money import format_amount, format_base_price, format_money
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
+from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import PolicyParameterSchema
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.governance import charter, state
@@ -291,6 +292,9 @@ def format_policy_name(policy: PolicyParameterSchema) -> str:
         "poll_extension_ms": _("Extra voting time after a last-minute change of result"),
         "dormant_ms": _("Period of inactivity before a member becomes dormant"),
         "teller_seats": _("Number of tellers"),
+        "teller_silence_ms": _("How long a node can be offline before its member cannot be a teller"),
+        "member_silence_ms": _("How long a node can be offline before its member becomes dormant"),
+        "reconvene_majority_ms": _("How long a majority waits for offline tellers before replacing them"),
         "reconvene_ms": _("How long the co-op waits for offline tellers before replacing them"),
         "ballot_grace_ms": _("Grace period for ballots after closing"),
     }
@@ -384,6 +388,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "base_price": format_base_price,
     "date": format_date,
     "datetime": format_datetime,
+    "zoned_datetime": format_moment,
     "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,
     "decision_class": format_decision_class,

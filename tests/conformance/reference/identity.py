@@ -149,7 +149,9 @@ LONG_TEXT = text_field(0, 8000, multiline=True)
 
 
 def check_choice(value: Any) -> None:
-    if type(value) is str:
+    if type(value) is bytes:
+        binary(1, 9216)(value)
+    elif type(value) is str:
         text_field(1, 32)(value)
     elif type(value) is int:
         integer(-(2**53), 2**53)(value)
@@ -196,6 +198,24 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
         },
         ["epoch", "revision"],
     ),
+    "withdrawal": ({"proposal": KEY}, ["proposal"]),
+    "amendment": (
+        {
+            "proposal": KEY,
+            "base": KEY,
+            "title": text_field(1, 500),
+            "text": LONG_TEXT,
+            "options": array_of(0, 32, text_field(1, 100)),
+            "seats": integer(1, 32),
+            "effect": check_effect_header,
+        },
+        ["proposal"],
+    ),
+    "endorsement": ({"proposal": KEY, "base": KEY, "amendment": KEY}, ["proposal", "amendment"]),
+    "nomination": ({"proposal": KEY, "candidate": MEMBER}, ["proposal", "candidate"]),
+    "candidacy": ({"proposal": KEY, "accept": boolean}, ["proposal"]),
+    "resignation": ({"office": text_field(1, 120), "until_ms": MS}, ["office"]),
+    "proxy": ({"until_ms": MS}, []),
     "second": ({"proposal": KEY}, ["proposal"]),
     "ballot": ({"proposal": KEY, "choice": check_choice}, ["proposal"]),
     "ballot_list": (
@@ -219,6 +239,15 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
         },
         ["poll", "count_index", "part"],
     ),
+    "trustee": (
+        {
+            "poll": KEY,
+            "attempt": integer(0, 2**32),
+            "step": one_of("keys", "commit", "deal", "confirm", "decrypt"),
+            "data": binary(1, 4096),
+        },
+        ["id"],
+    ),
     "comment": ({"proposal": KEY, "number": integer(0, 63), "text": LONG_TEXT}, ["proposal", "number"]),
     "outcome": ({"proposal": KEY, "text": LONG_TEXT}, ["proposal"]),
     "block": (
@@ -236,7 +265,9 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     "skip": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT}, ["teller_epoch", "slot"]),
     "final": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "block": KEY}, ["teller_epoch", "slot", "block"]),
     "return": ({"slot": CHAIN_SLOT, "nonce": binary(16)}, []),
-    "reconvene": ({"parent": KEY, "updated_at_ms": MS}, []),
+    "ready": ({"slot": CHAIN_SLOT, "until_ms": MS}, []),
+    "heartbeat": ({"updated_at_ms": MS, "group": packed_array(32, 1)}, []),
+    "reconvene": ({"parent": KEY, "updated_at_ms": MS, "group": packed_array(32, 1)}, ["group"]),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
     "contact": {
@@ -245,8 +276,23 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
         "encryption_key": KEY,
         "recover_since_ms": MS,
     },
+    "block": {"salt": binary(16)},
     "application": {"associate": boolean},
-    "ballot": {"reason": text_field(1, 2000), "earlier": packed_array(32, 8)},
+    "ballot": {
+        "reason": text_field(1, 2000),
+        "earlier": packed_array(32, 8),
+        "version": integer(1, 2**32),
+        "election": KEY,
+    },
+    "amendment": {"salt": binary(16)},
+    "proposal": {
+        "salt": binary(16),
+        "secret": boolean,
+        "opens_ms": MS,
+        "closes_ms": MS,
+        "time_zone": text_field(1, 64),
+    },
+    "proxy": {"holder": MEMBER},
     "ballot_list": {"base": KEY, "removed_ids": packed_array(32, 500)},
 }
 
@@ -266,6 +312,9 @@ def parse_statement(data: bytes, kind: str | None = None) -> dict[str, Any]:
     )
     value["id"] = sha256(body)
     name = sha256(encode_canonical([value["kind"], value["member"], *[value[field] for field in slot]]))
+    if value["kind"] == "block":
+        header = [value[field] for field in ("teller_epoch", "slot", "parent", "time_ms", "state", "id")]
+        value["block_id"] = sha256(encode_canonical(header))
     return {**value, "slot_id": name, "data": data, "order": (value["epoch"], value["revision"])}
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from tests.conformance.reference import secret_polls
 from tests.conformance.reference.effects import check_effect, get_proposal
 from tests.conformance.reference.encoding import (
     RejectionError,
@@ -15,6 +16,7 @@ from tests.conformance.reference.encoding import (
     boolean,
     check_fields,
     integer,
+    packed_array,
     require,
     sha256,
     text_field,
@@ -56,19 +58,19 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_action")
     decision = check_effect(state, proposal)
     rule = state.charter[decision]
-    opens = state.time_ms + rule[0]
+    voters, interested = select_voters(state, proposal["effect"])
+    responses = [[author, True]] if author in proposal["effect"].get("candidates", []) else []
     bounds = [0, 0]
     if proposal["method"] == "number":
         bounds = [-(2**53), 2**53]
         if proposal["effect"]["kind"] == "set_by_median":
             bounds = list(state.allowed_range(proposal["effect"]["name"]))
-    options = range(len(proposal["options"]))
-    tie_break_order = sorted(options, key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
+    tie_break_order = draw_lots(state, len(proposal["options"]))
     values = [
-        *(data, decision, rule, state.slot, opens, opens + min(90 * DAY, max(rule[1], proposal["window_ms"]))),
+        *(data, decision, rule, state.slot, *get_period(proposal, rule, state.time_ms + rule[0])),
         *(
             state.get_number("poll_extension_ms"),
-            b"".join(state.active()),
+            b"".join(voters),
             tie_break_order,
             bounds,
             0,
@@ -78,9 +80,12 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
             None,
             [],
         ),
+        *([0, None, None, [], [], [], responses], interested, []),
+        None,
     ]
     poll = dict(zip(POLL_FIELDS, values, strict=True))
     check_question(get_question(poll))
+    secret_polls.decide_secrecy(state, poll)
     for second in (parse_statement(item, "second") for item in seconds):
         require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
@@ -90,8 +95,37 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
     state.polls[proposal["id"]] = poll
 
 
+def draw_lots(state: ReferenceState, options: int) -> list[int]:
+    return sorted(range(options), key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
+
+
+def get_period(proposal: dict[str, Any], rule: list[Any], earliest: int) -> tuple[int, int]:
+    opens = earliest
+    if proposal["effect"]["kind"] != "appeal" and proposal.get("opens_ms", 0) > earliest:
+        opens = min(proposal["opens_ms"], earliest + 90 * DAY)
+    closes = proposal.get("closes_ms", opens + proposal["window_ms"])
+    return opens, min(max(closes, opens + rule[1]), opens + 90 * DAY)
+
+
+def select_voters(state: ReferenceState, effect: dict[str, Any]) -> tuple[list[bytes], bytes | None]:
+    """Return a new poll's voters and its interested member."""
+    voters = state.active()
+    is_spending = effect["kind"] == "spend"
+    member = effect.get("payee" if is_spending else "member")
+    if effect["kind"] not in ("spend", "suspend", "expel", "recall") or member not in voters:
+        return voters, None
+    if len(voters) >= 3 and state.get_choice("recuse_payee" if is_spending else "recuse_subject") == "yes":
+        voters.remove(member)
+    return voters, member
+
+
 def get_question(poll: dict[str, Any]) -> dict[str, Any]:
-    proposal = parse_statement(poll["proposal"])
+    proposal = get_proposal(poll)
+    accepted = [
+        option
+        for option, candidate in enumerate(proposal["effect"].get("candidates", []))
+        if [candidate, True] in poll["revisions"][6]
+    ]
     return {
         "method": proposal["method"],
         "options": len(proposal["options"]),
@@ -100,6 +134,8 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         "threshold": poll["rule"][3],
         "low": poll["bounds"][0],
         "high": poll["bounds"][1],
+        "min_yes": 2 if poll["interested"] is not None and len(get_voters(poll)) > 1 else 1,
+        "accepted": accepted if proposal["effect"]["kind"] == "elect" else None,
     }
 
 
@@ -120,6 +156,8 @@ def check_ballot(state: ReferenceState, ballot: dict[str, Any]) -> dict[str, Any
     require(poll is not None, "unknown_proposal")
     assert poll is not None
     require(ballot["member"] in get_voters(poll), "not_entitled")
+    require(ballot.get("version", 0) <= poll["revisions"][0], "unknown_proposal")
+    require(ballot.get("version", 0) == poll["revisions"][0], "wrong_choice")
     require(is_valid_choice(get_question(poll), ballot["choice"]), "wrong_choice")
     require(ballot["epoch"] >= state.members[ballot["member"]]["epoch"], "epoch_not_fenced")
     return poll
@@ -132,18 +170,54 @@ def is_early_count(poll: dict[str, Any]) -> bool:
 
 
 def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
-    check_fields(action, COUNT_ACTION)
+    fields = dict(COUNT_ACTION)
+    if "sum" in action:
+        del fields["result"]
+        fields["sum"] = packed_array(64, 33)
+    check_fields(action, fields)
     poll = state.polls.get(action["poll"])
     require(poll is not None and poll["enact"] is None and poll["count_index"] == action["count_index"], "bad_action")
     assert poll is not None
-    now, early = state.time_ms, is_early_count(poll)
+    now, early, secret = state.time_ms, is_early_count(poll), secret_polls.get_secret(poll)
+    require(secret.get("step", "vote") == "vote", "bad_action")
     require(now >= poll["closes"] - (poll["late"] if early else 0), "bad_action")
     voters = get_voters(poll)
     bits = "".join(f"{byte:08b}" for byte in action["voted"])
     require(len(action["voted"]) == (len(voters) + 7) // 8 and "1" not in bits[len(voters) :], "wrong_shape")
-    voted = [voter for voter, bit in zip(voters, bits, strict=False) if bit == "1"]
-    check_result(poll, action["result"], len(voted))
-    number, _, has_result, chosen, _ = action["result"]
+    voted = list_voted(poll, action["voted"])
+    voted += [giver for giver, holder in poll["proxies"] if holder in voted and giver not in voted]
+    require(("sum" in action) == bool(secret), "wrong_count")
+    if not secret:
+        check_result(poll, action["result"], len(voted))
+        conclude_count(state, action["poll"], voted, action["result"][2], action["result"][3])
+    elif len(voted) < get_quorum(poll):
+        require(not action["sum"], "wrong_count")
+        conclude_count(state, action["poll"], voted, False, [])
+    else:
+        require(len(action["sum"]) == 64 * (1 + len(secret_polls.list_answers(poll))), "wrong_count")
+        copied = {name: action[name] for name in ("ballots", "voted", "sum")}
+        secret_polls.update_secret(poll, step="decrypt", deadline=now + state.get_number("decryption_ms"), **copied)
+
+
+def list_voted(poll: dict[str, Any], bitmap: bytes) -> list[bytes]:
+    bits = "".join(f"{byte:08b}" for byte in bitmap)
+    return [voter for voter, bit in zip(get_voters(poll), bits, strict=False) if bit == "1"]
+
+
+def end_trustee_step(state: ReferenceState, action: dict[str, Any]) -> None:
+    choices = secret_polls.end_step(state, action)
+    if choices is not None:
+        poll = state.polls[action["poll"]]
+        result = tally_choices(get_question(poll), choices)
+        voted = list_voted(poll, secret_polls.get_secret(poll)["voted"])
+        conclude_count(state, action["poll"], voted, result["passed"], result["chosen"])
+
+
+def conclude_count(
+    state: ReferenceState, poll_id: bytes, voted: list[bytes], has_result: bool, chosen: list[int]
+) -> None:
+    poll, now, number = state.polls[poll_id], state.time_ms, len(voted)
+    voters, early = get_voters(poll), is_early_count(poll)
     reached = number >= get_quorum(poll)
     passed = reached and has_result
     before, poll["lead"] = poll["lead"], [reached, passed, chosen, number]
@@ -158,8 +232,9 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
         poll.update(reopened=True, closes=now + poll["closes"] - poll["opens"])
         return
     record_absences(state, voters, voted)
+    state.absence_salt = poll["proposal"][:16]
     if not passed:
-        state.close_poll(action["poll"], "rejected" if reached else "no_quorum")
+        state.close_poll(poll_id, "rejected" if reached else "no_quorum")
         return
     poll.update(enact=now + poll["rule"][4], chosen=chosen)
     effect = get_proposal(poll)["effect"]
@@ -174,6 +249,7 @@ def check_result(poll: dict[str, Any], result: list[Any], voted: int) -> None:
     question = get_question(poll)
     require(voters == voted, "wrong_count")
     require(len(set(chosen)) == len(chosen) <= question["seats"], "wrong_count")
+    require(question["accepted"] is None or set(chosen) <= set(question["accepted"]), "wrong_count")
     if question["method"] == "yes_no":
         require(not chosen, "wrong_count")
     else:
@@ -197,7 +273,7 @@ def record_absences(state: ReferenceState, voters: list[bytes], voted: list[byte
             dormant.append(voter)
     if set(dormant) != set(state.active()):
         for voter in dormant:
-            state.members[voter].update(status="dormant", since_slot=state.slot)
+            state.members[voter].update(status="dormant", since_slot=state.slot, ready_ms=None)
 
 
 # Vector operations
@@ -225,7 +301,9 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
         if ballot["order"] >= highest:
             candidates[ballot["id"]] = ballot
     single = [next(iter(candidates.values())) for candidates in latest.values() if len(candidates) == 1]
-    result = tally_choices(get_question(poll), [item["choice"] for item in single])
+    own = {item["member"]: item["choice"] for item in single}
+    by_proxy = [own[holder] for giver, holder in poll["proxies"] if holder in own and giver not in own]
+    result = tally_choices(get_question(poll), [*own.values(), *by_proxy])
     reached = result["voters"] >= get_quorum(poll)
     return {
         "count": result,

@@ -68,13 +68,19 @@ DEFAULT_RULES = {
 NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "fee_bp": (0, 0, 2000, 100, "number"),
     "seconders": (0, 0, 20, 0, "charter"),
+    "max_proxies": (2, 0, 10, 0, "charter"),
     "attesters": (0, 0, 10, 0, "charter"),
     "wait_ms": (30 * DAY, 0, 366 * DAY, 0, "charter"),
     "poll_extension_ms": (DAY, 0, 7 * DAY, 0, "charter"),
     "dormant_ms": (180 * DAY, 0, 3660 * DAY, 0, "charter"),
     "teller_seats": (7, 4, 13, 0, "charter"),
     "reconvene_ms": (14 * DAY, 1000, 90 * DAY, 0, "charter"),
+    "reconvene_majority_ms": (30 * DAY, 1000, 366 * DAY, 0, "charter"),
+    "teller_silence_ms": (7 * DAY, 4000, 366 * DAY, 0, "charter"),
+    "member_silence_ms": (30 * DAY, 4000, 3660 * DAY, 0, "charter"),
     "ballot_grace_ms": (30_000, 0, DAY, 0, "charter"),
+    "trustee_step_ms": (DAY // 4, 1000, 7 * DAY, 0, "charter"),
+    "decryption_ms": (14 * DAY, 1000, 90 * DAY, 0, "charter"),
     "rank_title": (60, 0, 100, 0, "number"),
     "rank_subject": (40, 0, 100, 0, "number"),
     "rank_label": (30, 0, 100, 0, "number"),
@@ -96,7 +102,17 @@ QUOTAS = {
 for _name, (_active, _applicant, _low, _high) in QUOTAS.items():
     NUMERIC_PARAMETERS[f"quota_active_{_name}"] = (_active, _low, _high, 0, "number")
     NUMERIC_PARAMETERS[f"quota_applicant_{_name}"] = (_applicant, _low, _high, 0, "number")
-CHOICE_PARAMETERS = {"admission": ("invitation", "vote"), "delivery_split": ("proportional", "shapley")}
+CHOICE_PARAMETERS: dict[str, tuple[str, ...]] = {
+    "admission": ("invitation", "vote"),
+    "delivery_split": ("proportional", "shapley"),
+    "recuse_payee": ("yes", "no"),
+    "recuse_subject": ("yes", "no"),
+}
+for _name in DEFAULT_RULES:  # The first choice is the default.
+    _first, _second = (
+        ("optional", "default") if _name in ("ordinary", "number", "spending", "charter") else ("default", "optional")
+    )
+    CHOICE_PARAMETERS[f"secret_{_name}"] = (_first, _second, "required")
 
 
 def check_policy_value(value: Any) -> None:
@@ -138,7 +154,9 @@ MEMBER_FIELDS = (
     "absent_ms",
     "suspended_ms",
     "fault",
+    "ready_ms",
 )
+PUBLIC_MEMBER_FIELDS = tuple(name for name in MEMBER_FIELDS if name != "absent_ms")
 POLL_FIELDS = (
     *(
         "proposal",
@@ -154,7 +172,7 @@ POLL_FIELDS = (
         "count_index",
         "lead",
     ),
-    *("extended", "reopened", "enact", "chosen"),
+    *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies", "secret"),
 )
 StateRow = dict[str, Any]
 
@@ -168,12 +186,15 @@ class ReferenceState:
         self.teller_epoch = 0
         self.elected: list[bytes] = []
         self.elected_until = 0
+        self.absence_salt = b""
         self.members: dict[bytes, StateRow] = {}
         self.policy: dict[str, list[Any]] = {}
         self.charter: dict[str, list[Any]] = {}
         self.offices: dict[str, dict[bytes, int]] = {}
         self.attested: dict[tuple[bytes, str], dict[bytes, int]] = {}
         self.uses: dict[bytes, int] = {}
+        self.proxies: dict[bytes, list[Any]] = {}
+        self.resigned: dict[bytes, list[int]] = {}
         self.polls: dict[bytes, StateRow] = {}
         self.outcomes: dict[bytes, list[Any]] = {}
         self.logs: dict[bytes, dict[bytes, dict[str, Any]]] = {}
@@ -192,8 +213,14 @@ class ReferenceState:
             b"tellers": [self.teller_epoch, self.tellers(), self.elected, self.elected_until if self.elected else 0]
         }
         out |= {
-            b"member/" + item: [member_row[name] for name in MEMBER_FIELDS] for item, member_row in self.members.items()
+            b"member/" + item: [member_row[name] for name in PUBLIC_MEMBER_FIELDS]
+            for item, member_row in self.members.items()
         }
+        absent = sorted(
+            item + row["absent_ms"].to_bytes(8, "big") for item, row in self.members.items() if row["absent_ms"]
+        )
+        if absent:
+            out[b"absences"] = [self.absence_salt, b"".join(absent)]
         out |= {b"policy/" + name.encode(): value for name, value in self.policy.items()}
         out |= {b"charter/" + name.encode(): rule for name, rule in self.charter.items()}
         for name, holders in self.offices.items():
@@ -203,6 +230,8 @@ class ReferenceState:
             if authors:
                 out[b"attested/" + about + criterion.encode()] = [[item, authors[item]] for item in sorted(authors)]
         out |= {b"invitation/" + item: number for item, number in self.uses.items()}
+        out |= {b"proxy/" + giver: value for giver, value in self.proxies.items()}
+        out |= {b"resigned/" + seat: times for seat, times in self.resigned.items()}
         out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
         return {key: encode_canonical(value) for key, value in out.items()}
@@ -212,13 +241,18 @@ class ReferenceState:
         return summarize_trie(pairs)[2]
 
     def read_rows(self, rows: list[list[str]]) -> None:
-        for key, value in ((unhex(key), decode_canonical(unhex(value), 2**30)) for key, value in rows):
+        values = {unhex(key): decode_canonical(unhex(value), 2**30) for key, value in rows}
+        self.absence_salt, packed = values.pop(b"absences", [b"", b""])
+        absent = {packed[i : i + 20]: int.from_bytes(packed[i + 20 : i + 28], "big") for i in range(0, len(packed), 28)}
+        for key, value in values.items():
             kind, _, rest = key.partition(b"/")
             match kind:
                 case b"tellers":
                     self.teller_epoch, _, self.elected, self.elected_until = value
                 case b"member":
-                    self.members[rest] = dict(zip(MEMBER_FIELDS, value, strict=True))
+                    self.members[rest] = dict(
+                        zip(PUBLIC_MEMBER_FIELDS, value, strict=True), absent_ms=absent.get(rest, 0)
+                    )
                 case b"policy":
                     self.policy[rest.decode()] = value
                 case b"charter":
@@ -229,6 +263,10 @@ class ReferenceState:
                     self.attested[rest[:20], rest[20:].decode()] = dict(value)
                 case b"invitation":
                     self.uses[rest] = value
+                case b"proxy":
+                    self.proxies[rest] = value
+                case b"resigned":
+                    self.resigned[rest] = value
                 case b"poll":
                     self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=True))
                 case b"outcome":
@@ -247,20 +285,22 @@ class ReferenceState:
     def active(self) -> list[bytes]:
         return sorted(filter(self.is_active, self.members))
 
+    def teller_candidates(self) -> list[bytes]:
+        return [item for item in self.active() if self.members[item]["ready_ms"] is not None] or self.active()
+
+    def rank(self, member: bytes) -> tuple[int, int, bytes]:
+        return self.members[member]["fault"], self.members[member]["since_ms"], member
+
     def tellers(self) -> list[bytes]:
         """Return the current tellers, sorted by ID."""
-        active = self.active()
+        active = self.teller_candidates()
         if len(active) <= 6:
             return active
         number = max(
             item for item in (4, 7, 10, 13) if item <= min(len(active), max(4, self.get_number("teller_seats")))
         )
-
-        def rank(member: bytes) -> tuple[int, int, bytes]:
-            return self.members[member]["fault"], self.members[member]["since_ms"], member
-
         candidates = [item for item in self.elected if item in active]
-        candidates += sorted((item for item in active if item not in candidates), key=rank)
+        candidates += sorted((item for item in active if item not in candidates), key=self.rank)
         return sorted(candidates[:number])
 
     def add_identities(self, encoded: list[bytes]) -> None:
@@ -319,7 +359,7 @@ class ReferenceState:
         if self.get_number("attesters"):
             require(all(self.meets_criterion(member, criterion) for criterion in self.criteria()), "criteria_unmet")
         status = "associate" if application.get("associate") else "newcomer"
-        member_row = [status, last["key"], last["epoch"], last["id"], sponsor, self.slot, self.time_ms, 0, 0, 0]
+        member_row = [status, last["key"], last["epoch"], last["id"], sponsor, self.slot, self.time_ms, 0, 0, 0, None]
         self.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
         self.add_identities(application["log"])
 
@@ -337,9 +377,10 @@ class ReferenceState:
     def close_poll(self, poll_id: bytes, result: str) -> None:
         """Move a poll from the open polls to the outcomes."""
         poll = self.polls.pop(poll_id)
-        _, _, chosen, voters = poll["lead"]
+        _, _, chosen, voters = poll["lead"] or (False, False, [], 0)
+        amendment = poll["revisions"][1] and parse_statement(poll["revisions"][1])["id"]
         entitled = len(poll["voters"]) // 20
-        self.outcomes[poll_id] = [poll["class"], result, self.slot, self.time_ms, voters, entitled, chosen]
+        self.outcomes[poll_id] = [poll["class"], result, self.slot, self.time_ms, voters, entitled, chosen, amendment]
 
     # Policy parameters
 
@@ -388,7 +429,7 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
     require(sha256(body) == coop, "wrong_coop")
     charter = decode_canonical(body, 16384)
     check_version(charter)
-    check_fields(charter, GENESIS)
+    check_fields(charter, GENESIS, {"predecessors": array_of(1, 64, binary(32))})
     founders, time_ms = charter["founders"], charter["time_ms"]
     require(founders == sorted(set(founders)), "not_canonical")
     state = ReferenceState(coop, time_ms)
@@ -397,9 +438,12 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
         state.identity(member)
     require(len(signatures) == len(founders), "bad_signature")
     for member, signature in zip(founders, signatures, strict=True):
-        first = state.identity(member).log[0]
-        check_signature(first["key"], signature, signing_input("genesis", coop, body))
-        member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0]
+        first, latest = state.identity(member).log[0], state.identity(member).log[-1]
+        try:
+            check_signature(first["key"], signature, signing_input("genesis", coop, body))
+        except RejectionError:
+            check_signature(latest["key"], signature, signing_input("genesis", coop, body))
+        member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0, time_ms]
         state.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
     state.policy = {name: [value, 0, time_ms] for name, value in charter["policy"].items()}
     for name, (notice, window, quorum, threshold, timelock) in DEFAULT_RULES.items():
@@ -416,7 +460,7 @@ def state_from_input(inputs: VectorInput) -> ReferenceState:
         summarize_trie([(unhex(key), unhex(value)) for key, value in inputs["rows"]])[2] == block["state"],
         "wrong_state",
     )
-    state.block_id, state.slot, state.time_ms = block["id"], block["slot"], block["time_ms"]
+    state.block_id, state.slot, state.time_ms = block["block_id"], block["slot"], block["time_ms"]
     state.add_identities([unhex(item) for item in inputs["identities"]])
     return state
 

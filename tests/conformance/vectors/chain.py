@@ -11,13 +11,12 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.governance import block_validation, blocks, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, statements
 from tests.conformance.reference import encoding
 from tests.conformance.vectors.builders import (
     NOW_MS,
     Vector,
     flip_bit,
-    get_object_id,
     make_bytes,
     make_identity,
     make_key_change,
@@ -28,7 +27,7 @@ from tests.conformance.vectors.builders import (
     share_value,
     to_hex_list,
 )
-from tests.conformance.vectors.coop_builders import ALL_NAMES, DAY_MS, FOUNDED_MS, THREE_NAMES, VectorCoop
+from tests.conformance.vectors.coop_builders import ALL_NAMES, DAY_MS, FOUNDED_MS, THREE_NAMES, VectorCoop, get_block_id
 
 SMALL_COOP = VectorCoop()
 
@@ -80,14 +79,14 @@ class ChainBuilder:
         """Reconvene without the members who did not call."""
         self.calls = list(calls)
         parsed, now_ms = [statements.decode_statement(call) for call in calls], self.state.time_ms + after_ms
-        self.state = self.epoch_state = block_validation.apply_reconvene(self.state, parsed, now_ms, self.identities)
+        self.state = self.epoch_state = reconvene.apply_calls(self.state, parsed, now_ms, self.identities.get_identity)
         self.state = replace(self.state, time_ms=now_ms - 10)
         return self
 
     def make_final_vote(self, name: str, **changes: Any) -> bytes:
         """Return a member's final vote for the last block."""
         last = encoding.decode_canonical(self.blocks[-1][64:], 16384)
-        fields = {"teller_epoch": last["teller_epoch"], "slot": last["slot"], "block": get_object_id(self.blocks[-1])}
+        fields = {"teller_epoch": last["teller_epoch"], "slot": last["slot"], "block": get_block_id(self.blocks[-1])}
         return self.coop.sign_statement("final", name, {**fields, **changes})
 
     def encode_certificate(self, *finals: bytes) -> bytes:
@@ -132,6 +131,11 @@ def build_genesis_vectors() -> list[Vector]:
     add_genesis("charter", "three founders")
     after = make_key_change(names[0], log[0], f"{names[0]} rotation 1")
     add_genesis("genesis after a key change", "the first key signed", bundle=[body, signatures, [*log, after]])
+    by_new_key = [blocks.sign_genesis(body, make_seed(f"{names[0]} key 1")), *signatures[1:]]
+    add_genesis("genesis signed with a later key", "the latest key signed", bundle=[body, by_new_key, [*log, after]])
+    add_genesis("later key unknown", "its statement is missing", "bad_signature", bundle=[body, by_new_key, log])
+    add_charter("successor", "continues another co-op", predecessors=[make_bytes("predecessor", 32)])
+    add_charter("no predecessors", "omitted if empty", "out_of_range", predecessors=[])
     add_genesis("another co-op", "the ID comes from elsewhere", "wrong_coop", coop_id=make_bytes("other", 32))
     swapped = [signatures[1], signatures[0], signatures[2]]
     forged = [flip_bit(signatures[0], 0), *signatures[1:]]
@@ -308,7 +312,7 @@ def build_certificate_vectors() -> list[Vector]:
     add_signed_case("final of an outsider", "no teller", "not_entitled", *finals, single_block.make_final_vote("dora"))
     add_signed_case("forged final", "one bit is flipped", "bad_signature", *finals[:2], flip_bit(finals[2], 0))
     accept = SMALL_COOP.sign_statement(
-        "accept", "anna", {"teller_epoch": 0, "slot": 1, "block": get_object_id(single_block.blocks[0])}
+        "accept", "anna", {"teller_epoch": 0, "slot": 1, "block": get_block_id(single_block.blocks[0])}
     )
     add_signed_case("accept for a final", "another kind", "unknown_kind", *finals, accept)
     add_case(
@@ -407,13 +411,48 @@ def build_certificate_vectors() -> list[Vector]:
     return vectors
 
 
+def build_graded_reconvene_vectors() -> list[Vector]:
+    coop = VectorCoop(("anna", "bert", "cleo", "dora"))
+    senior, *others = sorted(coop.names, key=make_member_id)  # founders rank by member ID
+
+    def make_case(name: str, description: str, expect: str, callers: list[str], after_ms: int) -> Vector:
+        group = reconvene.hash_group(coop.coop_id, map(make_member_id, callers))
+        fields = {"parent": coop.coop_id, "updated_at_ms": FOUNDED_MS, "group": group}
+        builder = ChainBuilder(coop)
+        builder.calls = [coop.sign_statement("reconvene", caller, fields) for caller in callers]
+        builder.epoch_state = reconvene.build_state(builder.state, list(map(make_member_id, callers)))
+        builder.state = replace(builder.epoch_state, time_ms=FOUNDED_MS + after_ms - 10)
+        inputs: dict[str, Any] = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex()}
+        inputs["identities"] = [share_value(person, make_identity(person).hex()) for person in coop.names]
+        certificates = [builder.add_block().encode_certificate().hex()]
+        return make_vector(name, description, "certificates", expect, **inputs, certificates=certificates)
+
+    half = [senior, others[0]]
+    return [
+        make_case("three of four", "more than two thirds wait 14 days", "ok", others, 14 * DAY_MS),
+        make_case("three of four, too early", "by a millisecond", "wrong_time", others, 14 * DAY_MS - 1),
+        make_case("half with the senior", "a majority waits 30 days", "ok", half, 30 * DAY_MS),
+        make_case("half with the senior, too early", "by a millisecond", "wrong_time", half, 30 * DAY_MS - 1),
+        make_case("half without the senior", "is no majority", "not_enough_finals", others[1:], 365 * DAY_MS),
+    ]
+
+
 def build_reconvene_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    coop, wait_ms = SMALL_COOP, 14 * DAY_MS
+    coop, wait_ms = SMALL_COOP, 30 * DAY_MS
     called_at_ms = FOUNDED_MS + DAY_MS
 
-    def make_call(name: str, when_ms: int = called_at_ms, *, revision: int = 1, parent: bytes = coop.coop_id) -> bytes:
-        return coop.sign_statement("reconvene", name, {"parent": parent, "updated_at_ms": when_ms}, revision=revision)
+    def make_call(
+        name: str,
+        when_ms: int = called_at_ms,
+        *,
+        revision: int = 1,
+        parent: bytes = coop.coop_id,
+        group: tuple[str, ...] = ("anna", "bert"),
+    ) -> bytes:
+        group_id = reconvene.hash_group(parent, map(make_member_id, group)) if group else b""
+        fields = {"parent": parent, "updated_at_ms": when_ms, "group": group_id}
+        return coop.sign_statement("reconvene", name, fields, revision=revision)
 
     def add_calls_case(
         name: str, description: str, expect: str, calls: Iterable[bytes], after_ms: int = DAY_MS + wait_ms
@@ -452,7 +491,7 @@ def build_reconvene_vectors() -> list[Vector]:
         )
 
     chain = ChainBuilder(coop).add_block()
-    unfinished = [make_call(name, parent=get_object_id(chain.blocks[0])) for name in ("anna", "bert")]
+    unfinished = [make_call(name, parent=get_block_id(chain.blocks[0])) for name in ("anna", "bert")]
     behind = chain.reconvene(*unfinished, after_ms=DAY_MS + wait_ms).add_block()
     add_chain_case(
         "reconvened after an unfinished block", "it comes first in the certificate", [behind.encode_certificate()]
@@ -478,6 +517,13 @@ def build_reconvene_vectors() -> list[Vector]:
     anna, bert = make_call("anna"), make_call("bert")
     add_calls_case("reconvened", "two of three go on; the third is dormant", "ok", [anna, bert])
     add_calls_case("calls in another order, one twice", "does no harm", "ok", [bert, anna, bert])
+    add_calls_case("unconfirmed calls", "a majority confirms", "not_enough_finals", [anna, make_call("bert", group=())])
+    add_calls_case(
+        "another group confirmed",
+        "the group is all authors",
+        "not_enough_finals",
+        [anna, bert, make_call("cleo", group=())],
+    )
     add_calls_case("one call", "two of three are needed", "not_enough_finals", [anna])
     add_calls_case("one calls twice", "it is one", "not_enough_finals", [anna, make_call("anna", revision=2)])
     add_calls_case(
@@ -528,6 +574,9 @@ def build_parameter_vectors() -> list[Vector]:
         "dormant_ms",
         "teller_seats",
         "reconvene_ms",
+        "reconvene_majority_ms",
+        "teller_silence_ms",
+        "member_silence_ms",
     )
     for name in (*numbers, "ballot_grace_ms", "quota_active_heads_per_minute", "quota_applicant_bytes"):
         add_case(f"{name}, missing", "the default", name)
@@ -555,6 +604,7 @@ def build_chain_vectors() -> list[Vector]:
         *build_genesis_vectors(),
         *build_certificate_vectors(),
         *build_reconvene_vectors(),
+        *build_graded_reconvene_vectors(),
         make_vector("five minutes ahead", "may be signed", "block_time", block=block.hex(), now_ms=NOW_MS - 300_000),
         make_vector(
             "a millisecond more", "may not", "block_time", "wrong_time", block=block.hex(), now_ms=NOW_MS - 300_001

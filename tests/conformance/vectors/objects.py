@@ -465,7 +465,9 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     "accept": {"teller_epoch": 0, "slot": 1, "block": make_bytes("block", 32)},
     "skip": {"teller_epoch": 0, "slot": 1},
     "return": {"slot": 0, "nonce": make_bytes("return", 16)},
-    "reconvene": {"parent": make_bytes("block", 32), "updated_at_ms": NOW_MS},
+    "ready": {"slot": 0, "until_ms": NOW_MS},
+    "heartbeat": {"updated_at_ms": NOW_MS, "group": b""},
+    "reconvene": {"parent": make_bytes("block", 32), "updated_at_ms": NOW_MS, "group": b""},
     "second": {"proposal": PROPOSAL_ID},
     "comment": {"proposal": PROPOSAL_ID, "number": 0, "text": "Who pays the server then?\nWe should know."},
     "outcome": {"proposal": PROPOSAL_ID, "text": "We look at it again in a year."},
@@ -477,6 +479,21 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     },
     "leave": {"slot": 0, "reason": "I retire."},
     "reactivate": {"slot": 0},
+    "withdrawal": {"proposal": PROPOSAL_ID},
+    "amendment": {
+        "proposal": PROPOSAL_ID,
+        "base": PROPOSAL_ID,
+        "title": "Open on Tuesdays",
+        "text": "",
+        "options": [],
+        "seats": 1,
+        "effect": {"kind": "resolve"},
+    },
+    "endorsement": {"proposal": PROPOSAL_ID, "base": PROPOSAL_ID, "amendment": make_bytes("amendment", 32)},
+    "nomination": {"proposal": PROPOSAL_ID, "candidate": make_member_id("dora")},
+    "candidacy": {"proposal": PROPOSAL_ID, "accept": True},
+    "resignation": {"office": "board", "until_ms": NOW_MS},
+    "proxy": {"holder": make_member_id("dora"), "until_ms": NOW_MS},
     "ballot_list": {
         "poll": PROPOSAL_ID,
         "count_index": 1,
@@ -488,6 +505,7 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
         "base": make_bytes("other list", 32),
         "removed_ids": b"",
     },
+    "trustee": {"poll": PROPOSAL_ID, "attempt": 0, "step": "keys", "data": bytes(64)},
     "exhibit": {"poll": PROPOSAL_ID, "count_index": 1, "part": 0, "ballots": [bytes(65)]},
 }
 # kind -> field -> (value, expected verdict)
@@ -532,6 +550,8 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
             ([33], "out_of_range"),
             ([0] * 33, "out_of_range"),
             (["yes"], "wrong_shape"),
+            (b"encrypted", "ok"),
+            (b"", "out_of_range"),
             (True, "wrong_shape"),
             (None, "wrong_shape"),
         ],
@@ -567,7 +587,13 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
     },
     "skip": {"teller_epoch": [("0", "wrong_shape")], "slot": [(0, "out_of_range"), (2**48 + 1, "out_of_range")]},
     "return": {"slot": [(-1, "out_of_range")], "nonce": [(bytes(15), "wrong_shape")]},
-    "reconvene": {"parent": [(bytes(20), "wrong_shape")], "updated_at_ms": [(-1, "out_of_range")]},
+    "ready": {"slot": [(-1, "out_of_range")], "until_ms": [(-1, "out_of_range")]},
+    "heartbeat": {"updated_at_ms": [(-1, "out_of_range")], "group": [(bytes(32), "ok")]},
+    "reconvene": {
+        "parent": [(bytes(20), "wrong_shape")],
+        "updated_at_ms": [(-1, "out_of_range")],
+        "group": [(bytes(32), "ok"), (bytes(31), "wrong_shape")],
+    },
     "second": {"proposal": [(bytes(31), "wrong_shape")]},
     "comment": {
         "proposal": [(bytes(31), "wrong_shape")],
@@ -582,6 +608,13 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "reason": [("a" * 2001, "out_of_range"), ("a\nb", "out_of_range"), ("", "ok")],
     },
     "leave": {"slot": [(-1, "out_of_range")], "reason": [("a" * 2001, "out_of_range"), ("", "ok")]},
+    "withdrawal": {"proposal": [(bytes(31), "wrong_shape")]},
+    "amendment": {"base": [(bytes(31), "wrong_shape")], "title": [("", "out_of_range")]},
+    "endorsement": {"amendment": [(bytes(31), "wrong_shape")]},
+    "nomination": {"candidate": [(bytes(32), "wrong_shape")]},
+    "candidacy": {"accept": [(1, "wrong_shape"), (False, "ok")]},
+    "resignation": {"office": [("", "out_of_range")]},
+    "proxy": {"holder": [(None, "wrong_shape")]},
     "reactivate": {"slot": [(2**48 + 1, "out_of_range")]},
     "ballot_list": {
         "poll": [(bytes(31), "wrong_shape")],
@@ -594,6 +627,12 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "base": [(None, "wrong_shape")],
         "removed_ids": [([], "wrong_shape"), (bytes(501 * 32), "out_of_range")],
     },
+    "trustee": {
+        "poll": [(bytes(31), "wrong_shape")],
+        "attempt": [(-1, "out_of_range")],
+        "step": [("vote", "out_of_range")],
+        "data": [(b"", "out_of_range")],
+    },
     "exhibit": {
         "poll": [(bytes(31), "wrong_shape")],
         "count_index": [(16, "out_of_range")],
@@ -603,7 +642,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
 }
 
 
-OPTIONAL_FIELDS = {("ballot", "reason"), ("ballot_list", "base"), ("ballot_list", "removed_ids")}
+OPTIONAL_FIELDS = {("proxy", "holder"), ("ballot", "reason"), ("ballot_list", "base"), ("ballot_list", "removed_ids")}
 
 
 def build_statement_vectors() -> list[Vector]:
@@ -618,7 +657,7 @@ def build_statement_vectors() -> list[Vector]:
             without = {name: item for name, item in fields.items() if name != field}
             expect = "ok" if (kind, field) in OPTIONAL_FIELDS else "wrong_shape"
             add_read(f"{kind} without {field}", "a field is missing", make_statement(kind, "anna", without), expect)
-            for i, (value, reason) in enumerate(FIELD_CASES[kind][field]):
+            for i, (value, reason) in enumerate(FIELD_CASES[kind].get(field, ())):
                 data = make_statement(kind, "anna", {**fields, field: value})
                 summary = f"{field} is bad" if reason != "ok" else f"{field} is as much as allowed"
                 add_read(f"{kind}, {field}, {i}", summary, data, reason)

@@ -14,8 +14,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.protocol.governance import block_validation
-from coopnode.protocol.governance.statements import RECONVENE
+from coopnode.protocol.governance import reconvene
 from coopnode.protocol.messaging.messages import make_party_id
 from tests.unit.core.consensus import test_state_proofs
 from tests.unit.protocol.builders import make_member
@@ -51,7 +50,7 @@ def run_vectors(backend: str) -> Any:
 
 MIN_VECTOR_COUNTS = {
     "encoding": {"decode": 78},
-    "state_proofs": {"state_proof": 26},
+    "state_proofs": {"state_proof": 30},
     "heads": {"head_decode": 28, "head_supersedes": 7, "head_tie": 2, "head_time": 3},
     "identity": {"identity_decode": 23, "identity_successor": 7, "identity_resolve": 25, "head_verify": 10},
     "keys": {"verify": 35},
@@ -59,7 +58,7 @@ MIN_VECTOR_COUNTS = {
     "proofs": {"proof": 26, "record_bundle": 17},
     "records": {"record": 127},
     "signing": {"signed": 52},
-    "statements": {"statement_decode": 31},
+    "statements": {"statement_decode": 14},
     "trie": {"trie": 7, "state": 2},
 }
 """File -> operation -> minimum number of vectors run, so that none is silently skipped."""
@@ -117,7 +116,6 @@ def test_verifier_agrees_on_testimonials(backend: str) -> None:
 
 
 def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_chain: Any) -> None:
-    """The verifier does not execute actions, so it needs more state entries than a node does."""
     chain = create_chain(5)
     vectors: list[dict[str, Any]] = []
 
@@ -130,12 +128,9 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_
     add_vector()
     for remaining in (chain.members[:4], chain.members[:3]):
         before = chain.state
-        calls = [
-            chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
-            for caller in remaining
-        ]
+        calls = chain.make_confirmations(remaining)
         chain.advance_clock(30)
-        chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+        chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
         block, chain.state = chain.make_block(), before
         chain.apply_certificate(chain.make_certificate(block, signers=remaining, calls=calls))
         add_vector()

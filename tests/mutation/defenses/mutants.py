@@ -29,8 +29,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/node/liveness/evidence.py",
         (
-            "None if calls is None or calls.quorum is None else calls.quorum.reached_at_ms,",
-            "None if calls is None else calls.first_received_ms,",
+            "None if calls is None or calls.start_ms is None else max(",
+            "None if calls is None else max(",
             "unit/node/test_liveness.py::test_waiting_for_members_is_no_stall",
         ),
         (
@@ -1203,11 +1203,123 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            'action["kind"] == "silent" and not',
+            "False and not",
+            "unit/core/consensus/test_heartbeats.py::test_leader_cannot_evict_a_member_by_ignoring_heartbeats",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/reconvene.py",
+        (
+            'for call in verified if call.fields["group"] == group}',
+            "for call in verified}",
+            "unit/protocol/governance/test_block_validation.py::test_one_confirmation_cannot_serve_two_groups",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/crypto/belenios/key_generation.py",
+        (
+            "        return self.size // 2 + 1",
+            "        return 2",
+            "unit/governance/test_secret_polls.py::test_fewer_than_threshold_databases_and_all_traffic_reveal_no_ballot",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/ingest/pipeline.py",
+        (
+            "        statement_rules.verify_proofs(statement, membership.roster)\n",
+            "",
+            "unit/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/secret_ballots/trustees.py",
+        (
+            "elections.sum_ballots(self.poll, ballots) != self.secret.encrypted_sum",
+            "False",
+            "unit/protocol/governance/test_secret_ballots.py::test_trustee_decrypts_only_the_sum_that_it_has_computed",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/actions/poll_lifecycle.py",
+        (
+            "has_quorum = len(voters) >= poll.quorum",
+            "has_quorum = True",
+            "unit/protocol/governance/test_secret_ballots.py::test_count_without_quorum_has_no_sum_and_reopens",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/secret_ballots/trustees.py",
+        (
+            "complaint := key_generation.find_complaint(*arguments)",
+            "complaint := None",
+            "unit/governance/test_secret_polls.py::test_trustee_who_deals_a_false_share_is_excluded",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            "not self.trustee_service.can_accept(ctx, action)",
+            "False",
+            "unit/governance/test_secret_polls.py::test_tellers_refuse_false_totals",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/trustee_secrets.py",
+        (
+            "if len(needed) < len(secrets):",
+            "if False:",
+            "unit/governance/test_secret_polls.py::test_nothing_is_decrypted_without_a_quorum",
+        ),
+    ),
+    *_in_file(
         "coopnode/core/consensus/own_ballots.py",
         (
             "        if ballot.statement.signed.to_bytes() in returned:",
             "        if returned:",
             "unit/governance/test_ballot_status.py::test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot",
+        ),
+    ),
+    *_in_file(
+        "coopnode/governance/redaction.py",
+        (
+            "    if proposal.is_public:",
+            "    if True:",
+            "unit/web/test_members_only.py::test_anonymous_crawl_finds_no_named_ballot_and_no_accusation",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/request_handlers.py",
+        (
+            "    if entry.is_current:",
+            "    if True:",
+            "unit/web/test_members_only.py::test_peer_endpoints_serve_members_business_only_to_members",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/p2p/tunnel.py",
+        (
+            'DIALER_DOMAIN = "tunnel-dialer"',
+            'DIALER_DOMAIN = "tunnel"',
+            "unit/web/test_members_only.py::test_dialer_proof_is_valid_only_on_its_own_channel",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/engine.py",
+        (
+            "self._env.random_bytes(statements.SALT_BYTES)",
+            "bytes(statements.SALT_BYTES)",
+            "unit/web/test_members_only.py::test_publicly_known_hashes_cover_a_salt",
+        ),
+    ),
+    *_in_file(
+        "coopnode/governance/views.py",
+        (
+            "return poll_id in self.chain.public_polls",
+            "return True",
+            "unit/web/test_members_only.py::test_publicity_applies_only_to_polls_that_open_under_it",
         ),
     ),
     *_in_file(

@@ -16,7 +16,16 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
-from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
+from tests.support.voting import (
+    accept_nominations,
+    advance_time,
+    cast_ballots,
+    get_coop_state,
+    get_poll,
+    open_poll,
+    run_poll,
+    sync_all,
+)
 
 NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
 
@@ -47,6 +56,7 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
     )
     (proposal,) = net.run_operation("anna", rpc(ListProposals))["proposals"]
     advance_time(net, 1)
+    accept_nominations(net, proposal["id"])
     cast_ballots(net, proposal["id"], anna="cora > bert", bert="cora", cora="2")
     view = net.run_operation("anna", rpc(GetProposal), proposal=proposal["id"])
     assert view["options"] == ["bert", "cora"]
@@ -67,7 +77,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     publish_names(net)
     latest = max(NINE, key=lambda name: net[name].member_id)
     effect = {"kind": "elect", "office": "tellers", "candidates": [latest], "term_ms": 40 * DAY_MS}
-    run_poll(net, dict.fromkeys(NINE, latest), effect=effect)
+    run_poll(net, dict.fromkeys(NINE, latest), effect=effect, secret=False)
     view = net.run_operation("anna", rpc(GetTellers))
     assert [teller["name"] for teller in view["tellers"] if teller["elected"]] == [latest]
     assert (view["elected_until_ms"], view["warning"]) == (get_coop_state(net).elected_until_ms, None)
@@ -81,7 +91,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("term_ending", True)
     context.write(mark_reminder_sent, context, reminder.notification_id)
     assert context.database.read(get_due_reminders, context, "http://anna.test") == []
-    open_poll(net, effect=effect, window_ms=DAY_MS)
+    open_poll(net, effect=effect, window_ms=DAY_MS, secret=False)
     assert net.run_operation("anna", rpc(GetTellers))["warning"] is None, "an election is in progress"
 
     net.clock.tick(30 * 24 * 60)

@@ -23,7 +23,7 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, statements
+from coopnode.protocol.governance import block_validation, reconvene, statements
 from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
@@ -32,6 +32,7 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.governance.visibility import is_about_person
 from coopnode.protocol.limits import CHUNK_ENTRIES
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement, TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
@@ -339,6 +340,23 @@ class CoopHarness:
         """Commit a block that admits *newcomers*."""
         return self.commit_block(*(self.make_admit_action(newcomer) for newcomer in newcomers))
 
+    def seat(self, *newcomers: MemberSigner) -> CoopState:
+        """Commit a block that admits *newcomers*, and one that records their readiness."""
+        self.admit(*newcomers)
+        return self.commit_block(*map(self.make_ready_action, newcomers))
+
+    def make_ready_action(self, who: MemberSigner) -> Action:
+        """Return the action that makes *who* a teller candidate."""
+        offer = self.sign_statement(who, statements.READY, slot=self.state.slot, until_ms=2**53)
+        return {"kind": "ready", "statement": to_wire(offer)}
+
+    def make_confirmations(self, callers: Iterable[MemberSigner], **changes: Any) -> list[SignedStatement]:
+        """Sign, for each of *callers*, the confirmation that they reconvene together."""
+        signers, parent = list(callers), changes.get("parent", self.state.block_id)
+        group = reconvene.hash_group(parent, {who.member_id for who in signers})
+        fields = {"parent": parent, "updated_at_ms": self.now_ms, "group": group, **changes}
+        return [self.sign_statement(who, statements.RECONVENE, **fields) for who in signers]
+
     # Voting
 
     def make_proposal(
@@ -355,6 +373,8 @@ class CoopHarness:
             "hidden": False,
             "review_ms": 0,
         }
+        if "secret" in overrides or is_about_person(what):
+            fields["secret"] = False  # Most tests are about the effect, and cast open ballots.
         effect = {"kind": what} | {name: value for name, value in overrides.items() if name not in fields}
         fields |= {name: value for name, value in overrides.items() if name in fields}
         return self.sign_statement(proposer or self.first_active_member, statements.PROPOSAL, effect=effect, **fields)
@@ -367,9 +387,19 @@ class CoopHarness:
         return {"kind": "open", "proposal": to_wire(proposal), "seconds": list(map(to_wire, seconds))}
 
     def open_poll(self, what: str = "resolve", *, proposer: MemberSigner | None = None, **overrides: Any) -> PollState:
-        """Commit a block that opens a poll."""
+        """Commit a block that opens a poll and, for an election, another in which the candidates accept."""
         proposal = self.make_proposal(what, proposer=proposer, **overrides)
-        return self.commit_block(self.make_open_action(proposal)).polls[proposal.statement_id]
+        self.commit_block(self.make_open_action(proposal))
+        acceptances = [
+            self.make_procedure_action(member, statements.CANDIDACY, proposal=proposal.statement_id, accept=True)
+            for member in self.members
+            if member.member_id in overrides.get("candidates", ()) and member.member_id != proposal.member_id
+        ]
+        return (self.commit_block(*acceptances) if acceptances else self.state).polls[proposal.statement_id]
+
+    def make_procedure_action(self, author: MemberSigner, kind: str, **fields: Any) -> Action:
+        """Return the action that carries a statement such as a nomination or a proxy."""
+        return {"kind": kind, "statement": to_wire(self.sign_statement(author, kind, **fields))}
 
     def make_ballot(self, poll: PollState, voter: MemberSigner, choice: Any = "yes", **fields: Any) -> SignedStatement:
         return self.sign_statement(voter, statements.BALLOT, proposal=poll.poll_id, choice=choice, **fields)

@@ -15,6 +15,7 @@ from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance import invitation, statements
+from coopnode.protocol.governance.blocks import parse_block
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
 from coopnode.storage import Transaction
@@ -30,6 +31,10 @@ def get_state_hashes(net: InMemoryCoop) -> set[bytes]:
 
 def count_tellers(net: InMemoryCoop, name: str) -> int:
     return len(net[name].context.require_membership().roster.tellers)
+
+
+def count_members(net: InMemoryCoop) -> int:
+    return len(net["anna"].context.require_membership().roster.current)
 
 
 def get_sent_of_kind(net: InMemoryCoop, kind: str) -> list[statements.SignedStatement]:
@@ -82,7 +87,7 @@ def test_coop_requires_a_name(net: InMemoryCoop) -> None:
 
 def test_sequential_joins_produce_the_same_chain(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora", "dora", "emil")
-    assert {member.slot for member in net.members.values()} == {4}
+    assert {member.slot for member in net.members.values()} == {8}, "four admissions, and four members who become ready"
     assert len(get_state_hashes(net)) == 1
     connect_all(net)
     assert len({member.frontier for member in net.members.values()}) == 1
@@ -149,12 +154,12 @@ def test_invitation_expires(net: InMemoryCoop) -> None:
     net.clock.tick(DAY_MINUTES + 10)
     net.create_member("bert")
     net.join("bert", text)
-    assert count_tellers(net, "anna") == 1, "the block would be dated after the expiry"
+    assert count_members(net) == 1, "the block would be dated after the expiry"
     text = net.create_invitation("anna", days=1)
     parsed = invitation.parse_invitation(text)
     application = net["bert"].context.write(lambda tx: net["bert"].context.create_application(tx, parsed))
     net.submit_items("anna", None, ItemKind.STATEMENT, application)
-    assert count_tellers(net, "anna") == 2
+    assert count_members(net) == 2
 
 
 def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> None:
@@ -174,7 +179,7 @@ def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> Non
         data = sign_statement(member, statements.APPLICATION, coop=parsed.coop_id, **fields)
         [outcome] = net.submit_items("anna", None, ItemKind.STATEMENT, data)
         assert outcome.status in (IngestStatus.DEFERRED, IngestStatus.REJECTED)
-    assert count_tellers(net, "anna") == 1
+    assert count_members(net) == 1
     good = sign_statement(
         cora,
         statements.APPLICATION,
@@ -188,7 +193,7 @@ def test_application_with_foreign_identity_is_rejected(net: InMemoryCoop) -> Non
         is RejectionReason.BAD_SIGNATURE
     )
     assert net.submit_items("anna", None, ItemKind.STATEMENT, good)[0].status is IngestStatus.ACCEPTED
-    assert count_tellers(net, "anna") == 2
+    assert count_members(net) == 2
 
 
 # Verification
@@ -243,17 +248,17 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
     net.create_coop("anna", "bert", "cora")
     bundle, blocks = get_genesis_and_blocks(net)
     coop_id = net["anna"].context.require_membership().coop_id
-    first, second = blocks.certificates
+    *earlier, first, second = blocks.certificates
     certificate = governance_blocks.decode_certificate(second)
     missing = governance_blocks.encode_certificate(certificate.blocks, certificate.finals[:1])
     foreign = governance_blocks.encode_certificate(
         certificate.blocks, governance_blocks.decode_certificate(first).finals
     )
     cases = [
-        ([first, missing], 1, RejectionReason.NOT_ENOUGH_FINALS),
-        ([first, foreign], 1, RejectionReason.WRONG_SLOT),
+        ([*earlier, first, missing], 3, RejectionReason.NOT_ENOUGH_FINALS),
+        ([*earlier, first, foreign], 3, RejectionReason.WRONG_SLOT),
         ([second], 0, RejectionReason.WRONG_SLOT),
-        ([first[:-1] + bytes([first[-1] ^ 1]), second], 0, None),
+        ([*earlier, first[:-1] + bytes([first[-1] ^ 1]), second], 2, None),
     ]
     for number, (data, slot, reason) in enumerate(cases):
         new = net.create_member(f"new {number}").context
@@ -264,7 +269,7 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
         post_commit, rejection = new.write(new.import_blocks, blocks.certificates, blocks.identities)
         assert rejection is None
         assert post_commit.roster_changed
-        assert new.require_membership().roster.slot == 2
+        assert new.require_membership().roster.slot == 4
 
 
 # Tellers
@@ -282,10 +287,10 @@ def test_block_waits_for_offline_teller(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
     net.offline.add("cora")
     submit_application(net, "dora", "anna")
-    assert {net[name].slot for name in ("anna", "bert")} <= {2}
+    assert {net[name].slot for name in ("anna", "bert")} <= {4}
     net.offline.discard("cora")
     connect_all(net)
-    assert {net[name].slot for name in ("anna", "bert", "cora")} == {3}
+    assert {net[name].slot for name in ("anna", "bert", "cora")} == {5}
     assert_one_final_per_slot(net)
 
 
@@ -302,7 +307,7 @@ def test_restarted_teller_signs_nothing_until_ready(net: InMemoryCoop) -> None:
     assert len(net.sent) == before, "it could propose or vote, but must stay silent"
     net.offline.discard("bert")
     connect_all(net)
-    assert net["bert"].slot == 3
+    assert net["bert"].slot == 5
     assert_one_final_per_slot(net)
 
 
@@ -322,9 +327,9 @@ def test_restored_teller_never_signs_two_finals_in_a_slot(net: InMemoryCoop, nam
     net.clock.tick()
     net.offline.discard(others[1])
     connect_all(net)
-    assert {net[other].slot for other in ("anna", "bert", "cora")} == {3}
+    assert {net[other].slot for other in ("anna", "bert", "cora")} == {5}
     assert_one_final_per_slot(net)
-    proposals = {block.fields["slot"]: block.statement_id for block in get_sent_of_kind(net, statements.BLOCK)}
+    proposals = {block.fields["slot"]: parse_block(block).block_id for block in get_sent_of_kind(net, statements.BLOCK)}
     assert len({proposal.statement_id for proposal in get_sent_of_kind(net, statements.BLOCK)}) == len(proposals)
 
 
@@ -346,17 +351,17 @@ def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
 
 def test_future_dated_block_is_not_signed_early(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
-    leader = net["anna"].context.require_membership().roster.get_leader(2)
+    leader = net["anna"].context.require_membership().roster.get_leader(3)
     late = "anna" if net["anna"].member_id == leader else "bert"
     on_time = "bert" if late == "anna" else "anna"
     net.stop(late)
     net.start(late, type(net.clock)(net.clock.now_us + 20 * 60_000_000))
     net.connect(late)
     submit_application(net, "cora", on_time)
-    assert net[on_time].slot == 1
+    assert net[on_time].slot == 2
     net.clock.tick(16)
     net.run_checks(on_time)
-    assert net[on_time].slot == 2
+    assert net[on_time].slot == 3
 
 
 def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) -> None:
@@ -366,15 +371,15 @@ def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) ->
     new = net.create_member("new").context
     assert (
         adopt_chain(
-            new, bundle, net["anna"].context.require_membership().coop_id, blocks.certificates[:1], blocks.identities
+            new, bundle, net["anna"].context.require_membership().coop_id, blocks.certificates[:3], blocks.identities
         )
         is None
     )
-    finals = governance_blocks.decode_certificate(blocks.certificates[1]).finals
+    finals = governance_blocks.decode_certificate(blocks.certificates[3]).finals
     items = [(ItemKind.STATEMENT, final.signed.to_bytes()) for final in finals]
     outcomes, _ = new.write(new.ingest_items, items)
     assert [outcome.status for outcome in outcomes] == [IngestStatus.ACCEPTED] * 2
-    new.write(new.import_blocks, blocks.certificates[1:], blocks.identities)
-    assert new.require_membership().roster.slot == 2
+    new.write(new.import_blocks, blocks.certificates[3:], blocks.identities)
+    assert new.require_membership().roster.slot == 4
     remaining = new.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     assert [item for item in remaining if statements.decode_statement(item.data).kind == statements.FINAL] == []

@@ -14,13 +14,13 @@ from coopnode.core import local_coop_state
 from coopnode.core.consensus import state_proofs
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.encoding import decode
-from coopnode.protocol.governance import block_validation, blocks
+from coopnode.protocol.governance import blocks, reconvene
 from coopnode.protocol.governance import state_proofs as governance_state_proofs
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import VerifiedState
-from coopnode.protocol.governance.statements import LEAVE, RECONVENE
+from coopnode.protocol.governance.statements import LEAVE
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from coopnode.storage import Database, Transaction, open_database
 from tests.unit.protocol.builders import CoopHarness, MemberSigner, make_coop, make_member, to_wire
@@ -100,7 +100,7 @@ def test_every_block_of_growing_coop_is_provable(create_chain: Any) -> None:
     chain = create_chain(1)
     assert (chain.count_steps(), chain.check().slot) == (0, 0)
     for number in range(2, 12):
-        chain.admit(make_member(number))
+        chain.seat(make_member(number))
         chain.check()
         chain.commit_block(days=1)
         chain.check()
@@ -116,7 +116,7 @@ def test_proofs_stay_short_under_member_churn(create_chain: Any) -> None:
     chain = create_chain(4)
     max_steps = 0
     for number in range(5, 25):
-        chain.admit(make_member(number))
+        chain.seat(make_member(number))
         for _ in range(6):
             chain.commit_block(days=10)
         chain.check()
@@ -158,16 +158,13 @@ def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
     chain.commit_block()
     for rest in (chain.members[:4], chain.members[:3]):
         before = chain.state
-        calls = [
-            chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
-            for caller in rest
-        ]
+        calls = chain.make_confirmations(rest)
         chain.advance_clock(30)
-        chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+        chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
         block = chain.make_block()
         chain.state = before
         chain.apply_certificate(chain.make_certificate(block, signers=rest, calls=calls))
-        assert chain.check().is_complete
+        assert chain.check().slot == chain.state.slot
         chain.commit_block()
         chain.check()
     chain.admit(make_member(9))
@@ -188,9 +185,11 @@ def test_proof_shows_presence_and_absence(create_chain: Any) -> None:
 def test_teller_change_finalized_with_its_parent_is_provable(create_chain: Any) -> None:
     chain = create_chain(1)
     for number in range(2, 7):
+        chain.admit(make_member(number))
         first = chain.make_block()
-        invited = chain.make_admit_action(make_member(number))
-        second = chain.make_block(invited, parent_state=chain.validate_block(first))
+        second = chain.make_block(
+            chain.make_ready_action(make_member(number)), parent_state=chain.validate_block(first)
+        )
         chain.apply_certificate(chain.make_certificate(first, second))
         assert len(chain.state.tellers) == number
         chain.check()

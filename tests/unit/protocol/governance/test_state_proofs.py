@@ -12,11 +12,12 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, state_proofs, statements
+from coopnode.protocol.governance import reconvene, state_proofs, statements
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep
 from coopnode.protocol.governance.statements import LEAVE, RECONVENE
+from coopnode.protocol.governance.visibility import redact_state
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from tests.unit.protocol.builders import (
     OTHER_COOP,
@@ -71,10 +72,17 @@ class RecordingCoop(CoopHarness):
 
 
 def make_chain(founders: int, newcomers: int = 0) -> RecordingCoop:
-    """Return a co-op whose founders have admitted `newcomers` members, one per block."""
+    """Return a co-op whose founders have admitted `newcomers` members, and seated one per block.
+
+    The history leaves out the block with the admissions, which changes no tellers.
+    """
     chain = RecordingCoop(**vars(make_coop(founders, wait_ms=0, poll_extension_ms=0)))
-    for number in range(founders + 1, founders + newcomers + 1):
-        chain.admit(make_member(number))
+    joiners = [make_member(founders + 1 + index) for index in range(newcomers)]
+    if joiners:
+        chain.admit(*joiners)
+        chain.history.clear()
+    for joiner in joiners:
+        chain.commit_block(chain.make_ready_action(joiner))
     return chain
 
 
@@ -115,8 +123,7 @@ def test_genesis_state_is_fully_known_without_blocks() -> None:
 def test_proof_steps_round_trip(chain: RecordingCoop) -> None:
     steps = [chain.make_tellers_step(0), StateProofStep(chain.history[0][0], parent_state=((b"key", b"value"),))]
     row = decode(chain.encode_proof(*steps), MAX_MESSAGE_BYTES)[3]
-    assert state_proofs.parse_steps(row) == steps
-    assert state_proofs.steps_to_rows(steps) == row
+    assert state_proofs.steps_to_rows(state_proofs.parse_steps(row)) == state_proofs.steps_to_rows(steps) == row
 
 
 def test_blocks_can_be_skipped_while_genesis_tellers_still_sign() -> None:
@@ -139,7 +146,7 @@ def test_teller_change_block_requires_its_predecessor() -> None:
         FinalityCertificate((earlier.blocks[0], last.blocks[0]), last.finals),
         state_proofs.prove_entries(before, [TELLERS_KEY, *(MEMBER_PREFIX + item for item in before.tellers)]),
     )
-    assert chain.verify_proof(both, alone).slot == 3
+    assert chain.verify_proof(both, alone).slot == 4
 
 
 # Forged proofs
@@ -231,7 +238,7 @@ def test_blocks_in_a_step_must_be_consecutive(chain: RecordingCoop) -> None:
         chain.verify_proof(
             chain.make_tellers_step(0), StateProofStep(FinalityCertificate((second, third), chain.history[2][0].finals))
         ).slot
-        == 2
+        == 3
     )
     with raises_rejection(RejectionReason.WRONG_PARENT):
         chain.verify_proof(StateProofStep(FinalityCertificate((first, third), chain.history[2][0].finals), lines))
@@ -395,7 +402,7 @@ def test_teller_vote_counts_only_with_recorded_identity_statement(chain: Recordi
     chain.commit_block()
     certificate = FinalityCertificate(chain.history[1][0].blocks, chain.history[1][0].finals[-4:])
     assert newcomer[0].member_id in {item.member_id for item in certificate.finals}
-    assert chain.verify_proof(step, StateProofStep(certificate), log=newcomer).slot == 2
+    assert chain.verify_proof(step, StateProofStep(certificate), log=newcomer).slot == 3
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         chain.verify_proof(step, StateProofStep(certificate), log=())
 
@@ -406,22 +413,19 @@ def test_teller_vote_counts_only_with_recorded_identity_statement(chain: Recordi
 def reconvene_members(chain: RecordingCoop, *members: MemberSigner) -> StateProofStep:
     """Have the given members reconvene without the others and return the proof step."""
     before = chain.state
-    calls = [
-        chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
-        for caller in members
-    ]
+    calls = chain.make_confirmations(members)
     chain.advance_clock(30)
-    chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+    chain.state = reconvene.apply_calls(before, calls, chain.now_ms, chain.identities.get)
     block = chain.make_block()
     chain.state = before
     certificate = chain.make_certificate(block, signers=members, calls=calls)
     chain.apply_certificate(certificate)
-    return StateProofStep(certificate, parent_state=tuple(before.rows()))
+    return StateProofStep(certificate, state_proofs.prove_entries(chain.state, [FEE]), redact_state(before))
 
 
 @pytest.mark.parametrize("pages_before", [0, 1])
 def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
-    """No previous teller signs for the reconvened members, so their first block is validated in full."""
+    """No previous teller signs for the reconvened members, so their calls are checked against the roster."""
     chain = make_chain(5)
     for _ in range(pages_before):
         chain.commit_block()
@@ -429,7 +433,6 @@ def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
     step = reconvene_members(chain, *chain.members[:4])
     first = chain.verify_proof(*before, step)
     assert (first.slot, first.get_policy_entry("fee_bp")) == (pages_before + 1, chain.state.policy_entries["fee_bp"])
-    assert first.get_policy_entry("none") is None  # The full state is included.
     chain.commit_block()
     later = chain.make_step(-1, FEE)
     assert chain.verify_proof(*before, step, later).slot == pages_before + 2
@@ -442,8 +445,46 @@ def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
 
 def test_full_state_before_reconvening_must_match_signed_state(chain: RecordingCoop) -> None:
     step = reconvene_members(chain, *chain.members[:4])
-    assert chain.verify_proof(chain.make_tellers_step(0), step).slot == 2
+    assert chain.verify_proof(chain.make_tellers_step(0), step).slot == 3
     assert step.parent_state is not None
     fewer = tuple(line for line in step.parent_state if line[0] != MEMBER_PREFIX + make_member(5).member_id)
     with raises_rejection(RejectionReason.WRONG_STATE):
         chain.verify_proof(chain.make_tellers_step(0), replace(step, parent_state=fewer))
+
+
+def test_reconvene_calls_of_strangers_do_not_count(chain: RecordingCoop) -> None:
+    step = reconvene_members(chain, *chain.members[:4])
+    stranger = chain.sign_statement(make_member(11), RECONVENE, **step.certificate.calls[0].fields)
+    forged = replace(step.certificate, calls=(*step.certificate.calls[:1], stranger))
+    with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
+        chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=forged))
+    elsewhere = replace(step.certificate, calls=tuple(chain.make_confirmations(chain.members[:4])))
+    with raises_rejection(RejectionReason.WRONG_PARENT):
+        chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=elsewhere))
+
+
+# Members-only data
+
+
+def test_proofs_disclose_neither_actions_nor_polls(chain: RecordingCoop) -> None:
+    chain.commit_block(chain.make_open_action(chain.make_proposal(text="the accusation")))
+    opening = chain.make_step(-1, FEE)
+    proof = chain.encode_proof(chain.make_tellers_step(0), opening, reconvene_members(chain, *chain.members[:4]))
+    assert b"the accusation" in b"".join(chain.chain)
+    assert state_proofs.verify_state_proof(proof, chain.coop_id).slot == 4
+    assert b"the accusation" not in proof
+
+
+def test_roster_proof_establishes_the_public_state(chain: RecordingCoop) -> None:
+    state = chain.commit_block(chain.make_open_action(chain.make_proposal(text="the accusation")))
+    proof = chain.encode_proof(chain.make_tellers_step(0), chain.make_step(-1))
+    log = [member.identity.log[0].signed.to_bytes() for member in chain.members]
+    data = state_proofs.encode_roster_proof(proof, state, log)
+    assert b"the accusation" not in data
+    public, identities = state_proofs.verify_roster_proof(data, chain.coop_id)
+    assert public == replace(state, polls={})
+    assert identities.keys() == state.members.keys()
+    with raises_rejection(RejectionReason.UNKNOWN_AUTHOR):
+        state_proofs.verify_roster_proof(state_proofs.encode_roster_proof(proof, state, log[1:]), chain.coop_id)
+    with raises_rejection(RejectionReason.WRONG_STATE):
+        state_proofs.verify_roster_proof(state_proofs.encode_roster_proof(proof, public, log), chain.coop_id)

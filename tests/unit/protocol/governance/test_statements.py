@@ -39,6 +39,21 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
         "effect": {"kind": "resolve"},
     },
     "second": {"proposal": HASH},
+    "withdrawal": {"proposal": HASH},
+    "amendment": {
+        "proposal": HASH,
+        "base": HASH,
+        "title": "A used scale",
+        "text": "",
+        "options": [],
+        "seats": 1,
+        "effect": {"kind": "resolve"},
+    },
+    "endorsement": {"proposal": HASH, "base": HASH, "amendment": HASH},
+    "nomination": {"proposal": HASH, "candidate": OTHER.member_id},
+    "candidacy": {"proposal": HASH, "accept": True},
+    "resignation": {"office": "board", "until_ms": 1},
+    "proxy": {"until_ms": 0},
     "ballot": {"proposal": HASH, "choice": "yes", "reason": "because"},
     "ballot_list": {
         "poll": HASH,
@@ -49,6 +64,7 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
         "count": 2,
         "ids": bytes(64),
     },
+    "trustee": {"poll": HASH, "attempt": 0, "step": "keys", "data": bytes(64)},
     "exhibit": {"poll": HASH, "count_index": 0, "part": 0, "ballots": [bytes(65)]},
     "comment": {"proposal": HASH, "number": 0, "text": "Why not\nrepair it?"},
     "outcome": {"proposal": HASH, "text": "It has come."},
@@ -62,7 +78,9 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
     "skip": CONSENSUS_FIELDS,
     "final": {**CONSENSUS_FIELDS, "block": HASH},
     "return": {"slot": 0, "nonce": bytes(16)},
-    "reconvene": {"parent": HASH, "updated_at_ms": 1},
+    "reconvene": {"parent": HASH, "updated_at_ms": 1, "group": b""},
+    "ready": {"slot": 0, "until_ms": 1},
+    "heartbeat": {"updated_at_ms": 1, "group": b""},
 }
 
 

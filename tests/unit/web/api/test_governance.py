@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from coopnode.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
 from coopnode.protocol.governance import state_proofs
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 from tests.unit.web.harness import MemberNode, RunningNode, running_node
@@ -21,7 +22,9 @@ FEE_EFFECT = {"kind": "set_by_median", "name": "fee_bp"}
 
 
 @pytest.fixture
-def four_members(net: InMemoryCoop) -> InMemoryCoop:
+def four_members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
+    """A co-op whose charter chooses full publicity. See test_members_only.py for the default."""
+    set_initial_policy(monkeypatch, {"publicity": "public"})
     net.create_coop(*MEMBER_NAMES)
     for name in MEMBER_NAMES:
         net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
@@ -113,7 +116,7 @@ async def test_roster_tellers_charter_and_minutes(four_members: InMemoryCoop) ->
     assert roster["members"][0]["status"] == "active"
     assert (tellers["quorum"], len(tellers["tellers"])) == (3, 4)
     assert {"ordinary", "charter", "expulsion"} <= {entry["decision"] for entry in charter}
-    assert (minutes["total"], len(minutes["blocks"])) == (6, 2)
+    assert (minutes["total"], len(minutes["blocks"])) == (9, 2)
     assert block == minutes["blocks"][0]
     assert block["entries"][0]["poll"] == poll
     assert block["entries"][0]["voted"] == list(MEMBER_NAMES)
@@ -132,7 +135,8 @@ async def test_state_proofs_verify_against_the_coop_id(four_members: InMemoryCoo
             return state_proofs.verify_state_proof(await response.read(), membership.coop_id)
 
     async with serve_member(four_members) as node:
-        assert (await fetch_proof(node, f"member/{bert.hex()}")).get_member(bert) == membership.roster.members[bert]
+        public_entry = replace(membership.roster.members[bert], absent_since_ms=0)
+        assert (await fetch_proof(node, f"member/{bert.hex()}")).get_member(bert) == public_entry
         assert (await fetch_proof(node, f"member/{unknown_id.hex()}")).get_member(unknown_id) is None
         fee = await fetch_proof(node, "policy/fee_bp")
         assert (fee.slot, fee.get_policy_entry("fee_bp")) == (
