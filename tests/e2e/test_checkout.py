@@ -98,7 +98,7 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     order_id = list_sales(corner)[0]["id"]
     corner.rpc("order.submit_action", order=order_id, action="shipment", data={"status": "ready", "lines": [[0, 4]]})
     corner.rpc("order.submit_action", order=order_id, action="shipment", data={"status": "ready"})
-    corner.rpc("invoice.settings.set", **INVOICE_SETTINGS, exemption_reason="Small business")
+    corner.rpc("invoice.settings.set", **INVOICE_SETTINGS)
     corner.rpc(
         "invoice.issue",
         order=order_id,

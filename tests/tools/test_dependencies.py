@@ -6,8 +6,8 @@ import re
 
 from tests.tools import dependencies
 
-PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|Apache|PSF|Python Software Foundation")
-LGPL_PACKAGES = {"zeroconf"}
+PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|Apache|PSF|Python Software Foundation|SIL OFL")
+LGPL_PACKAGES = {"python-stdnum", "zeroconf"}
 """Allowed because they are used as unmodified libraries."""
 
 

@@ -70,7 +70,7 @@ def test_tax_is_removed_from_the_line_and_not_from_each_screw(shop: OrderEnviron
     shop.net.run_operation("anna", rpc(SetInvoiceSettings), vat_id="DE136695976", tax_free_eu_sales="goods")
     set_shipping(shop, 595)
     set_rate(shop, "FR", "20")
-    order = buy(shop, ("screw", 10_000), vat_id="FR32123456789")
+    order = buy(shop, ("screw", 10_000), vat_id="FR40303265045")
     assert (order["lines"][0]["amount"]["minor"], order["total"]["minor"]) == (25_210, 25_210 + 500)
     assert list_taxes(order) == [("K", 0, 0)]
 

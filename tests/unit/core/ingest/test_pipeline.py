@@ -191,12 +191,11 @@ def test_deferred_queue_is_bounded_and_evicts_oldest(
 def test_deferred_item_is_counted_once(net: InMemoryCoop, pair: tuple[MemberNode, MemberNode]) -> None:
     anna, bert = pair
     ingest_one(bert, HEAD, make_head(anna, MAX_CLOCK_SKEW_MS * 1_000 + 1_000 * MINUTE_US))
-    before = render_metrics(bert.context.ingest.stats.collect_metrics())
-    assert 'coopnode_ingested_items_total{kind="heads",reason="future",status="deferred"} 1.0\n' in before
-    for _ in range(2):
+    for _ in range(3):
+        metrics = render_metrics(bert.context.ingest.stats.collect_metrics())
+        assert 'coopnode_ingested_items_total{kind="heads",reason="future",status="deferred"} 1.0\n' in metrics
         net.clock.tick(10)
         bert.context.write(bert.context.process_pending)
-    assert render_metrics(bert.context.ingest.stats.collect_metrics()) == before
 
 
 def test_deferred_items_are_not_revalidated_on_every_check(
@@ -381,7 +380,7 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
             RejectionReason.UNKNOWN_PROPOSAL,
         ),
         (
-            sign_statement(anna, statements.RECONVENE, parent=bytes(32), updated_at_ms=0),
+            sign_statement(anna, statements.RECONVENE, parent=bytes(32), updated_at_ms=0, group=b""),
             IngestStatus.REJECTED,
             RejectionReason.WRONG_PARENT,
         ),

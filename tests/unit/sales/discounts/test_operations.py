@@ -137,7 +137,7 @@ def test_removing_unknown_discount_fails(order_env: OrderEnvironment) -> None:
         order_env.net.run_operation("anna", rpc(RemoveDiscount), name="friends")
 
 
-def test_discounted_yen_price_has_no_decimals(order_env: OrderEnvironment) -> None:
+def test_discounted_yen_line_is_rounded_once(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation(
         "anna",
         rpc(AddListing),
@@ -145,5 +145,6 @@ def test_discounted_yen_price_has_no_decimals(order_env: OrderEnvironment) -> No
         listing={"title": "Tea", "price_minor": 999, "currency": "JPY"},
     )
     set_discount(order_env, percent="12.5")
-    line = order_env.view_order("bert", order_env.buy(("tea", 1), price_limit=None))["lines"][0]
-    assert line["unit_price"]["text"] == "875 JPY"
+    order = order_env.view_order("bert", order_env.buy(("tea", 10), price_limit=None))
+    assert order["lines"][0]["unit_price"]["text"] == "874.125 JPY"
+    assert order["total"]["text"] == "8741 JPY"
