@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import count, takewhile
 from typing import Any
@@ -101,12 +100,16 @@ def verify_responses(
         if not body["last"]:
             continue
         data, parts = b"".join(parts), []
-        with suppress(ProtocolError):
+        try:
             rows = decode(data, len(data))
             _EVIDENCE(rows, "evidence")
-            for encoded, receipt in rows:
-                with suppress(ProtocolError):
-                    items += _verify_item(encoded, receipt, presenter_id, coop_id, identities)
+        except ProtocolError:
+            continue
+        for encoded, receipt in rows:
+            try:
+                items += _verify_item(encoded, receipt, presenter_id, coop_id, identities)
+            except ProtocolError:
+                continue
     return items
 
 
@@ -184,9 +187,11 @@ def _derive_sales(
         ]
     reports = []
     for message in by_author[first.author]:
-        with suppress(ProtocolError):
+        try:
             commissions.check_commission(message.body, message.thread_id)
-            reports.append(message)
+        except ProtocolError:
+            continue
+        reports.append(message)
     return sales.derive_commission_sales(first.thread_id, reports)
 
 

@@ -798,8 +798,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/protocol/treasury/sales_reports.py",
         (
-            "max(0, totals.shares_fee_minor -",
-            "max(0, 0 -",
+            "0, totals.shares_fee_minor -",
+            "0, 0 -",
             "unit/protocol/treasury/test_sales_reports.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
         ),
         (
