@@ -95,7 +95,7 @@ def test_documents_and_fee_add_up(
         assert_follows_en_16931(total)
         assert total.total_minor >= 0
         assert abs(total.rounding_minor) <= 3 * (len(total.lines) + len(total.shipping))
-    recognized = sales.derive_order_sales(bytes(16), harness.messages, lambda _: FEE_BP)
+    recognized = sales.derive_order_sales(bytes(16), harness.order, lambda _: FEE_BP, 2**53)
     net_minor = compute_goods_net(order)
     assert sum(sale.net_minor for sale in recognized) == net_minor
     assert sum(sale.fee_minor for sale in recognized) == reference.round_half_up(Fraction(net_minor * FEE_BP, 10_000))

@@ -87,7 +87,7 @@ def test_forged_record_cannot_charge_another_member(
 ) -> None:
     ledgers = make_ledgers(*(sale for sale in sales if sale.net_minor >= 0))
     honest = sales_reports.reconcile_accounts(ledgers).totals.get((ANNA, "EUR"), MemberTotals())
-    entry = AccountEntry(SalesTotal(*forged[:2], 1, bytes(32)), SalesTotal(*forged[2:4], 1, bytes(32)))
+    entry = AccountEntry(SalesTotal(forged[0], forged[1], 1, bytes(32)), SalesTotal(forged[2], forged[3], 1, bytes(32)))
     ledgers[BERT][AccountKey(MONTH + is_new, "EUR", ANNA)] = replace(entry, group_buy_fees=GroupBuyFees(*forged[4:]))
     settlement = sales_reports.reconcile_accounts(ledgers)
     totals = settlement.totals[ANNA, "EUR"]
