@@ -51,7 +51,10 @@ class TrusteeBoard:
         self._by_step: dict[tuple[bytes, int, str], dict[bytes, SignedStatement]] = {}
 
     def get_messages(self, tx: Transaction, poll: PollState) -> dict[bytes, SignedStatement]:
-        """Return the first message of the poll's current step that arrived from each member."""
+        """Return each member's message for the poll's current step; of several, the one with the lowest ID.
+
+        If the order of arrival decided, two faulty trustees could make honest tellers refuse each other's blocks.
+        """
         self._update(tx)
         secret = poll.require_secret()
         return self._by_step.get((poll.poll_id, secret.attempt, secret.step), {})
@@ -95,7 +98,9 @@ class TrusteeBoard:
         for item in tx.gossip_items.list_by_topic(TRUSTEE_TOPIC, after=self._seq):
             self._seq, message = item.seq, statements.decode_statement(item.data)
             self._by_id[message.statement_id] = message
-            self._by_step.setdefault(_get_subject(message), {}).setdefault(message.member_id, message)
+            by_author = self._by_step.setdefault(_get_subject(message), {})
+            if message.statement_id <= by_author.get(message.member_id, message).statement_id:
+                by_author[message.member_id] = message
 
 
 def _get_subject(message: SignedStatement) -> tuple[bytes, int, str]:

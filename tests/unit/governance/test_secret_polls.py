@@ -312,3 +312,22 @@ def test_tellers_refuse_false_totals(coop: InMemoryCoop) -> None:
         advance_time(coop)
         assert show(coop, poll)["state"] == "counting"
     wait_for(coop, poll, "enacted")
+
+
+def test_trustees_who_send_two_messages_cannot_split_the_tellers(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each half of the honest tellers first gets a valid key from one faulty teller and junk from the other."""
+    honest, faulty = FIVE, ("finn", "gina")
+    create_named_coop(net, *honest, *faulty)
+    silence_trustees(monkeypatch, net, "keys", *faulty)
+    poll = open_poll(net, secret=True, window_ms=60_000)
+    net.offline = {*honest, *faulty}
+    fields = {"poll": bytes.fromhex(poll), "attempt": 0, "step": "keys"}
+    for number, author in enumerate(faulty):
+        keys = key_generation.make_trustee_keys(bytes([number]) * 32)
+        both = [sign_statement(net[author], TRUSTEE, revision=1, **fields, data=data) for data in (keys, b"junk")]
+        for index, name in enumerate(honest):
+            net.submit_items(name, None, ItemKind.STATEMENT, *(both if index % 2 == number else both[::-1]))
+    net.offline = set(faulty)
+    wait_for(net, poll, "open")
