@@ -15,6 +15,7 @@ from coopnode.protocol.crypto.belenios import key_generation, tally
 from coopnode.protocol.crypto.belenios.group import POINT_BYTES
 from coopnode.protocol.crypto.belenios.key_generation import KeyCeremony
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress, SecretStep
@@ -95,7 +96,12 @@ class TrusteeStep:
         return key_generation.make_verification_key(*arguments), key_generation.derive_key_share(*arguments)
 
     def make_decryption(self, key_share: bytes, ballots: Sequence[SignedStatement]) -> bytes | None:
-        """Return a trustee's partial decryption, or None unless the counted sum is that of these verified ballots."""
+        """Return a trustee's partial decryption, or None unless the counted sum is that of these verified ballots.
+
+        They must be one for each counted voter, or one accomplice's ballots could make a quorum around a victim's.
+        """
+        if [ballot.member_id for ballot in ballots] != decode_voter_bitmap(self.secret.voted, self.poll):
+            return None
         if elections.sum_ballots(self.poll, ballots) != self.secret.encrypted_sum:
             return None
         election = elections.build_election(self.poll, self.state.coop_id)

@@ -200,9 +200,19 @@ def test_excluded_trustees_return_only_when_a_quorum_needs_them() -> None:
 
 def test_trustee_decrypts_only_the_sum_that_it_has_computed() -> None:
     run = SecretPollHarness().count("yes", "no", "no")
-    assert run.step.make_decryption(run.shares[run.poll.voters[0]], run.ballots[:2]) is None
+    other_ballots = [*run.ballots[:2], run.make_ballot(2, "yes")]
+    assert run.step.make_decryption(run.shares[run.poll.voters[0]], other_ballots) is None
     with raises_rejection(RejectionReason.POLL_CLOSED):
         run.coop.state.require_open_poll(run.poll_id)
+
+
+def test_trustee_does_not_decrypt_a_count_padded_with_one_voters_ballots() -> None:
+    run = SecretPollHarness()
+    action = run.make_count("yes", "no", "no")
+    padded = [*run.ballots[:2], run.make_ballot(1, "yes")]
+    run.coop.ballots.clear()  # A node without the ballots accepts the count as signed.
+    run.coop.commit_block({**action, "sum": elections.sum_ballots(run.poll, padded)})
+    assert run.step.make_decryption(run.shares[run.poll.voters[0]], padded) is None
 
 
 def test_count_without_quorum_has_no_sum_and_reopens() -> None:
