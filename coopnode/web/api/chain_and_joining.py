@@ -131,6 +131,9 @@ def create_application_route(node: NodeRuntime) -> web.RouteDef:
         try:
             body = decode(await request.read(), 2 * MAX_STATEMENT_BYTES + 256)
             invitation, application = validation.check_row(body, _APPLICATION_SHAPE)
+            # The sender is anonymous and has no quota, so this must not be a way to submit other statements.
+            statements.decode_statement_as(invitation, statements.INVITATION)
+            statements.decode_statement_as(application, statements.APPLICATION)
         except ProtocolError as error:
             raise InvalidInputError(
                 "Invalid application: {detail}.", detail=error.detail, code=error.reason.value

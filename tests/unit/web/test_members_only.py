@@ -26,6 +26,7 @@ from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, Concl
 from coopnode.p2p import join, peer_client
 from coopnode.p2p.dialer_proof import AUTH_SCHEME, identify_dialer
 from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
+from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.blocks import decode_certificate
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
@@ -33,11 +34,12 @@ from coopnode.protocol.p2p import messages, tunnel
 from coopnode.storage.tables.peers import PeerAddressRow
 from coopnode.web.api import endpoints
 from coopnode.web.app import TUNNEL_APP_KEY, create_runner
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.network import connect_peer, wait_until
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_sent_statements, open_poll, run_poll
 from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.api.test_catalog import post_application
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
@@ -125,8 +127,8 @@ def find_secrets(secrets: Iterable[bytes], bodies: dict[str, bytes]) -> dict[byt
     everything, leaks = b"\0".join(set(bodies.values())), {}
     for secret in secrets:
         forms = [secret, secret.hex().encode(), secret.hex().upper().encode()]
-        for skipped, encode in product(range(3), (base64.b64encode, base64.urlsafe_b64encode)):
-            forms.append(encode(secret[skipped:])[:-4])
+        for skipped, to_base64 in product(range(3), (base64.b64encode, base64.urlsafe_b64encode)):
+            forms.append(to_base64(secret[skipped:])[:-4])
         for form in forms:
             if form in everything:
                 leaks[secret] = next(source for source, body in bodies.items() if form in body)
@@ -318,3 +320,15 @@ async def test_publicity_applies_only_to_polls_that_open_under_it(net: InMemoryC
         form = await (await log_in_admin(node)).get(f"/votes/{polls['public']}")
     assert shown == promised == {"public"}
     assert "Anyone on the internet can see your name, your vote and your reason." in form.text
+
+
+async def test_former_member_cannot_submit_ballots_as_an_application(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "carl")
+    poll = open_poll(net, window_ms=LONG_MS)
+    net.run_operation("carl", rpc(LeaveCoop), reason="")
+    advance_time(net, 2)
+    ballot = sign_statement(net["carl"], statements.BALLOT, revision=1, proposal=bytes.fromhex(poll), choice="no")
+    async with serve_member(net) as node:
+        response = await post_application(node, encode([ballot, ballot]), endpoints.MSGPACK)
+        stored = await node.node.read(lambda tx: tx.gossip_items.list_by_topic(bytes.fromhex(poll)))
+    assert (response.status, json.loads(response.text)["code"], stored) == (400, "unknown_kind", [])
