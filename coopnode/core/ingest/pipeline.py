@@ -276,9 +276,10 @@ class IngestPipeline:
                 tx, membership, self._now_ms(), self.reconvened_state, self._vote_limiter
             ),
         )
-        statement_rules.verify_proofs(statement, membership.roster)
         current_data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statement.slot)
         current = None if current_data is None else statements.decode_statement(current_data)
+        if current is None or statement.order >= current.order:  # Anyone can replay an old ballot, which is rejected.
+            statement_rules.verify_proofs(statement, membership.roster)
         try:
             statements.check_statement_supersedes(statement, current)
         except ProtocolError as rejection:

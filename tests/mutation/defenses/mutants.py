@@ -1136,8 +1136,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/core/ingest/pipeline.py",
         (
-            "        statement_rules.verify_proofs(statement, membership.roster)\n",
-            "",
+            "statement_rules.verify_proofs(statement, membership.roster)",
+            "pass",
             "unit/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
         ),
     ),

@@ -331,3 +331,13 @@ def test_trustees_who_send_two_messages_cannot_split_the_tellers(
             net.submit_items(name, None, ItemKind.STATEMENT, *(both if index % 2 == number else both[::-1]))
     net.offline = set(faulty)
     wait_for(net, poll, "open")
+
+
+def test_replayed_ballot_costs_no_verification(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    poll = open_poll(coop, secret=True)
+    for choice in ("yes", "no"):
+        cast_ballots(coop, poll, anna=choice)
+    old_ballot = min(get_sent_statements(coop, BALLOT), key=lambda ballot: ballot.order)
+    monkeypatch.setattr(ballots, "check_ballot", lambda *_: pytest.fail("the proofs were verified"))
+    (result,) = coop.submit_items("carl", None, ItemKind.STATEMENT, old_ballot.signed.to_bytes())
+    assert result.reason is RejectionReason.SUPERSEDED
