@@ -44,6 +44,7 @@ from coopnode.storage.trie.chunk_cache import ChunkCache
 P = ParamSpec("P")
 T = TypeVar("T")
 
+BUSY_TIMEOUT_S = 10
 WRITER_CACHE_KB = 16_000
 READER_CACHE_KB = 4_000
 """Page cache per reader thread. Small, because readers mostly read each chunk once and the OS caches those."""
@@ -173,7 +174,21 @@ class Database:
             raise
         if connection.total_changes != changes_before:
             self.version, self.write_error = self.version + 1, ""
+        if self._writer.meta.has_erased_secret:
+            self._writer.meta.has_erased_secret = not self._truncate_log()
         return result
+
+    def _truncate_log(self) -> bool:
+        """Empty the write-ahead log, which holds old versions of rows. Return False at once if a reader needs it."""
+        connection = self._writer.connection
+        connection.execute("PRAGMA busy_timeout = 0")
+        try:
+            is_busy, *_ = connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+        except sqlite3.Error:  # The transaction is committed, so it must not appear to have failed.
+            return False
+        finally:
+            connection.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_S * 1_000}")
+        return not is_busy
 
     def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run *function* in a consistent snapshot on this thread's reader connection."""
@@ -234,7 +249,7 @@ class Database:
 
 def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
     # Connections move between the threads of a pool, but only one thread uses each at a time.
-    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=10)
+    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=BUSY_TIMEOUT_S)
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA foreign_keys = ON")

@@ -10,6 +10,8 @@ class MetaTable:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
+        self.has_erased_secret = False
+        """Set this to have the old values removed from the write-ahead log after the commit."""
 
     def get(self, name: str) -> bytes | None:
         """Return the value of *name*, or None."""

@@ -36,16 +36,20 @@ def save_secret(tx: Transaction, poll_id: bytes, secret: TrusteeSecret) -> None:
 
 
 def erase_unused_secrets(tx: Transaction, state: CoopState, own_id: bytes) -> None:
-    """Erase the secrets of keys that were abandoned or have served their one decryption."""
+    """Erase the secrets of keys that were abandoned or have served their one decryption.
+
+    A former member erases all, because they will not get the block that decides the poll.
+    """
     attempts = {
         poll_id: poll.secret.attempt
-        for poll_id, poll in state.polls.items()
+        for poll_id, poll in (state.polls.items() if state.is_member(own_id) else ())
         if poll.secret and poll.secret.step is not SecretStep.DONE and own_id in list_participants(poll.secret, state)
     }
     secrets = load_secrets(tx)
     needed = {poll_id: secret for poll_id, secret in secrets.items() if attempts.get(poll_id) == secret.attempt}
     if len(needed) < len(secrets):
         _save_secrets(tx, needed)
+        tx.meta.has_erased_secret = True
 
 
 def _save_secrets(tx: Transaction, secrets: dict[bytes, TrusteeSecret]) -> None:

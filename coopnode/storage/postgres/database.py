@@ -50,6 +50,9 @@ class PostgresDatabase(Database):
     def _migrate(self, connection: sqlite3.Connection) -> None:
         apply_migrations(cast(PostgresConnection, connection))
 
+    def _truncate_log(self) -> bool:
+        return True  # The server manages its own log.
+
     def vacuum(self) -> None:
         """Do nothing, because PostgreSQL reuses free space automatically."""
 

@@ -10,6 +10,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.consensus import trustee_secrets
 from coopnode.core.consensus.trustees import TrusteeService
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.governance.rpc_schemas import (
     CastBallot,
     CreateProposal,
@@ -341,3 +342,19 @@ def test_replayed_ballot_costs_no_verification(coop: InMemoryCoop, monkeypatch: 
     monkeypatch.setattr(ballots, "check_ballot", lambda *_: pytest.fail("the proofs were verified"))
     (result,) = coop.submit_items("carl", None, ItemKind.STATEMENT, old_ballot.signed.to_bytes())
     assert result.reason is RejectionReason.SUPERSEDED
+
+
+def test_erased_secrets_are_in_no_file_even_if_the_trustee_has_left(coop: InMemoryCoop) -> None:
+    poll = open_poll(coop, secret=True, window_ms=10_000)
+    secrets = {name: load_secrets(coop, name)[bytes.fromhex(poll)] for name in FIVE}
+
+    def list_holders() -> list[str]:
+        files = {name: [path.read_bytes() for path in (coop.path / name).rglob("*") if path.is_file()] for name in FIVE}
+        return [name for name in FIVE if any(value in data for value in secrets[name][1:] for data in files[name])]
+
+    coop.run_operation("emil", rpc(LeaveCoop), reason="")
+    advance_time(coop, 2)
+    assert list_holders() == list(FIVE[:4])
+    cast_ballots(coop, poll, anna="yes", bert="yes")
+    wait_for(coop, poll, "enacted")
+    assert list_holders() == []
