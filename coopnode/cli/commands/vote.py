@@ -214,6 +214,10 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     Unless the vote is secret, all members see your ballot; the public sees only totals, unless the charter chooses full
     publicity. The command waits a few seconds for the tellers to confirm yours.
     """
+    if _is_interactive():
+        secrecy = state.execute(GetProposal(proposal)).secrecy
+        if secrecy.text and not secrecy.is_secret:
+            click.confirm(f"{secrecy.text}\nCast an open ballot?", abort=True, err=True)
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
     if as_json:
@@ -232,6 +236,10 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     assert result.tally is not None, "an open poll has a tally"
     output.print_line(f"The poll is open until {format_deadline(result, result.closes_ms)}. {result.tally.turnout}.")
     print_warnings(state, result)
+
+
+def _is_interactive() -> bool:
+    return sys.stdin is not None and sys.stdin.isatty()
 
 
 @vote.command("export")

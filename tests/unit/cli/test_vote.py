@@ -8,6 +8,7 @@ import shlex
 
 import pytest
 
+from coopnode.cli.commands import vote
 from tests.support.members import InMemoryCoop
 from tests.support.voting import accept_nominations, advance_time
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
@@ -406,3 +407,16 @@ def test_unknown_proposal_and_invalid_title_are_reported(members: dict[str, Netw
     assert anna.run_ok("vote", "show") == "0 proposals.\n"
     assert "title" in anna.run_failing("vote", "propose", " ")
     assert "Invalid proposal" in anna.run_failing("vote", "propose", "x" * 501)
+
+
+def test_cast_asks_first_if_a_vote_about_a_person_is_not_secret(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, bert, *_ = members.values()
+    expulsion = open_poll(net, anna, "Out", "--expel", "dora", closes="60s")
+    ordinary = open_poll(net, anna, "Open on Mondays?", closes="60s")
+    monkeypatch.setattr(vote, "_is_interactive", lambda: True)
+    assert "This vote is not secret" in bert.invoke("vote", "cast", expulsion, "yes", input="n\n").stderr
+    assert bert.run_json("vote", "show", expulsion)["ballots"] == []
+    assert bert.invoke("vote", "cast", expulsion, "yes", input="y\n").exit_code == 0
+    bert.run_ok("vote", "cast", ordinary, "yes")
