@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterator
 
 from nacl import bindings
 
 from benchmarks.results import BenchmarkResult
+from coopnode.common.parallel import check_in_parallel
 from coopnode.protocol.crypto.belenios import key_generation as dkg
 from coopnode.protocol.crypto.belenios import tally
 from coopnode.protocol.crypto.belenios.ballots import check_ballot
@@ -83,15 +85,14 @@ def measure_election(name: str, question: Question) -> Iterator[BenchmarkResult]
     )
 
     others = trustees.decrypt(election, tally.sum_ballots(question, ballots), range(1, threshold))
-    started = time.process_time()
-    for voter, ballot in enumerate(ballots):
-        check_ballot(election, make_owner(voter), ballot)
+    started, started_wall = time.process_time(), time.perf_counter()
+    check_in_parallel(lambda voter: check_ballot(election, make_owner(voter), ballots[voter]), range(BALLOTS))
     encrypted_sum = tally.sum_ballots(question, ballots)
     partials = others | trustees.decrypt(election, encrypted_sum, [0])
     for index, partial in partials.items():
         tally.check_partial_decryption(election, encrypted_sum, trustees.transcript.verification_keys[index], partial)
     totals = tally.decrypt_totals(question, encrypted_sum, partials, BALLOTS)
-    elapsed_s = time.process_time() - started
+    elapsed_s, wall_s = time.process_time() - started, time.perf_counter() - started_wall
     assert totals.counts == tuple(len(range(answer, BALLOTS, answers)) for answer in range(answers))
 
     # Each claim of a disjunction needs three multiplications of an arbitrary point, and each of two signatures one.
@@ -100,3 +101,5 @@ def measure_election(name: str, question: Question) -> Iterator[BenchmarkResult]
     baseline = multiplications * (multiplication_s + measure_multiplication_s()) / 2
     params = {"ballots": BALLOTS, "multiplications": multiplications}
     yield BenchmarkResult(f"{name}: verify and tally", elapsed_s, "s", baseline, "bare multiplications", params)
+    params = {"ballots": BALLOTS, "cores": os.cpu_count() or 1}
+    yield BenchmarkResult(f"{name}: verify and tally, wall time", wall_s, "s", elapsed_s, "CPU time", params)

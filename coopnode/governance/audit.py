@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from coopnode.core import local_coop_state as core_membership
-from coopnode.core.consensus.trustees import TrusteeBoard
+from coopnode.core.consensus.trustees import TrusteeBoard, verify_counted_ballots
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance.minutes import replay_certificate
@@ -21,7 +21,6 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.blocks import FinalityCertificate
-from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.storage import Transaction
 
 BATCH_SIZE = 500
@@ -207,9 +206,7 @@ class _BallotSource:
         ballots = [latest[voter] for voter in sorted(latest)]
         if hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() != action["ballots"]:
             return None
-        for ballot in ballots:
-            statements.verify_author(ballot, self._membership.coop_id, self._membership.get_identity)
-            elections.verify_ballot(ballot, poll, self._membership.coop_id)
+        verify_counted_ballots(ballots, poll, self._membership)
         self.available.add((action["poll"], action["count_index"]))
         return ballots
 

@@ -7,18 +7,21 @@ protocol/spec/secret-ballots.md.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
+from coopnode.common.parallel import check_in_parallel
 from coopnode.core.consensus import trustee_secrets
 from coopnode.core.consensus.tally import PublishStatement
 from coopnode.core.consensus.trustee_secrets import TrusteeSecret
 from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS, SecretStep
 from coopnode.protocol.governance.secret_ballots.trustees import TrusteeStep, list_participants
 from coopnode.protocol.governance.state import CoopState
@@ -40,6 +43,14 @@ def load_counted_ballots(tx: Transaction, poll: PollState) -> list[SignedStateme
     ballots = list(map(statements.decode_statement, tx.poll_archive.list_statements(poll.poll_id, BALLOT)))
     ballots_hash = ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots))
     return ballots if ballots_hash == poll.require_secret().ballots_hash else None
+
+
+def verify_counted_ballots(ballots: Sequence[SignedStatement], poll: PollState, membership: CoopMembership) -> None:
+    """Verify the signatures of a poll's ballots and, on all cores, their proofs. Raises ProtocolError."""
+    for ballot in ballots:
+        statements.verify_author(ballot, membership.coop_id, membership.get_identity)
+    if poll.secret is not None:
+        check_in_parallel(lambda ballot: elections.verify_ballot(ballot, poll, membership.coop_id), ballots)
 
 
 class TrusteeBoard:

@@ -10,6 +10,7 @@ import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
 
+from coopnode.core.consensus.trustees import verify_counted_ballots
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.p2p.peer_client import BALLOTS_PATH
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
@@ -17,7 +18,6 @@ from coopnode.protocol import validation
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.statements import BALLOT, TRUSTEE, SignedStatement
 from coopnode.protocol.limits import MAX_ITEMS, MAX_SIGNED_BYTES
 from coopnode.storage import Transaction
@@ -65,9 +65,7 @@ def _can_decrypt(membership: CoopMembership, poll_id: bytes, ballots: Sequence[S
     if poll is None or poll.secret is None:
         return True
     try:
-        for ballot in ballots:
-            statements.verify_author(ballot, membership.coop_id, membership.get_identity)
-            elections.verify_ballot(ballot, poll, membership.coop_id)
+        verify_counted_ballots(ballots, poll, membership)
     except ProtocolError:
         return False
     return True
