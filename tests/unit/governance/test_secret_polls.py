@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.consensus import trustee_secrets
-from coopnode.core.consensus.trustees import TrusteeService
+from coopnode.core.consensus.trustees import TrusteeBoard, TrusteeService
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.governance.rpc_schemas import (
     CastBallot,
@@ -315,23 +315,20 @@ def test_tellers_refuse_false_totals(coop: InMemoryCoop) -> None:
     wait_for(coop, poll, "enacted")
 
 
-def test_trustees_who_send_two_messages_cannot_split_the_tellers(
-    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+def test_tellers_agree_on_which_of_a_trustees_two_messages_counts(
+    coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each half of the honest tellers first gets a valid key from one faulty teller and junk from the other."""
-    honest, faulty = FIVE, ("finn", "gina")
-    create_named_coop(net, *honest, *faulty)
-    silence_trustees(monkeypatch, net, "keys", *faulty)
-    poll = open_poll(net, secret=True, window_ms=60_000)
-    net.offline = {*honest, *faulty}
-    fields = {"poll": bytes.fromhex(poll), "attempt": 0, "step": "keys"}
-    for number, author in enumerate(faulty):
-        keys = key_generation.make_trustee_keys(bytes([number]) * 32)
-        both = [sign_statement(net[author], TRUSTEE, revision=1, **fields, data=data) for data in (keys, b"junk")]
-        for index, name in enumerate(honest):
-            net.submit_items(name, None, ItemKind.STATEMENT, *(both if index % 2 == number else both[::-1]))
-    net.offline = set(faulty)
-    wait_for(net, poll, "open")
+    """Anna gets Emil's valid keys first, and Bert his junk."""
+    silence_trustees(monkeypatch, coop, "keys", "emil")
+    poll = get_state(coop, open_poll(coop, secret=True))
+    coop.offline = set(FIVE)
+    fields = {"poll": poll.poll_id, "attempt": 0, "step": "keys"}
+    keys = key_generation.make_trustee_keys(bytes(32))
+    both = [sign_statement(coop["emil"], TRUSTEE, **fields, data=data) for data in (keys, b"junk")]
+    coop.submit_items("anna", None, ItemKind.STATEMENT, *both)
+    coop.submit_items("bert", None, ItemKind.STATEMENT, *reversed(both))
+    annas, berts = (coop[name].context.database.read(TrusteeBoard().get_messages, poll) for name in FIVE[:2])
+    assert annas[coop["emil"].member_id].statement_id == berts[coop["emil"].member_id].statement_id
 
 
 def test_replayed_ballot_costs_no_verification(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
