@@ -416,7 +416,7 @@ def test_cast_asks_first_if_a_vote_about_a_person_is_not_secret(
     expulsion = open_poll(net, anna, "Out", "--expel", "dora", closes="60s")
     ordinary = open_poll(net, anna, "Open on Mondays?", closes="60s")
     monkeypatch.setattr(vote, "_is_interactive", lambda: True)
-    assert "This vote is not secret" in bert.invoke("vote", "cast", expulsion, "yes", input="n\n").stderr
+    assert "This vote is not secret" in bert.invoke("vote", "cast", expulsion, "yes", stdin="n\n").stderr
     assert bert.run_json("vote", "show", expulsion)["ballots"] == []
-    assert bert.invoke("vote", "cast", expulsion, "yes", input="y\n").exit_code == 0
+    assert bert.invoke("vote", "cast", expulsion, "yes", stdin="y\n").exit_code == 0
     bert.run_ok("vote", "cast", ordinary, "yes")
