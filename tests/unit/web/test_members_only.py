@@ -39,7 +39,7 @@ from tests.support.network import connect_peer, wait_until
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_sent_statements, open_poll, run_poll
 from tests.unit.web.admin.test_admin_pages import log_in_admin
-from tests.unit.web.api.test_catalog import post_application
+from tests.unit.web.api.test_catalog import assert_problem, post_application
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
@@ -331,4 +331,5 @@ async def test_former_member_cannot_submit_ballots_as_an_application(net: InMemo
     async with serve_member(net) as node:
         response = await post_application(node, encode([ballot, ballot]), endpoints.MSGPACK)
         stored = await node.node.read(lambda tx: tx.gossip_items.list_by_topic(bytes.fromhex(poll)))
-    assert (response.status, json.loads(response.text)["code"], stored) == (400, "unknown_kind", [])
+    assert_problem(response, 400, "unknown_kind")
+    assert stored == []
