@@ -221,5 +221,7 @@ def call_to_reconvene(tx: Transaction, context: NodeContext) -> PostCommit:
             "You cannot call to reconvene: only voting members whose node was running before the stall can. Keep your "
             "node running; it rejoins once the others have reconvened."
         )
+    if context.consensus.has_standing_call(tx):
+        return PostCommit()  # A new call would restart the waiting period.
     fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms(), "group": b""}
     return PostCommit(own_items=[context.sign_statement(tx, statements.RECONVENE, fields)])

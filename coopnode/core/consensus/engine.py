@@ -21,7 +21,7 @@ from coopnode.core.consensus import mempool, own_ballots, resubmit_after_key_cha
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
-from coopnode.core.consensus.teller_replacement import ReconveneCalls, has_stopped, load_calls
+from coopnode.core.consensus.teller_replacement import ReconveneCalls, has_stopped, load_calls, save_confirmed_calls
 from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
@@ -114,6 +114,16 @@ class ConsensusEngine:
     def get_tip_block_id(self, tx: Transaction) -> bytes:
         """Return the ID of the latest block that a quorum has accepted, or else of the latest finalized block."""
         return self._sync_rounds(ValidationContext(tx, self._get_membership(), self._env.now_ms())).parent.block_id
+
+    def has_standing_call(self, tx: Transaction) -> bool:
+        """Return whether this member has called to reconvene since the latest block, key change and restore."""
+        slot = statements.compute_slot(statements.RECONVENE, self._member_id, b"")
+        data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot)
+        if data is None:
+            return False
+        call = statements.decode_statement(data)
+        is_current = (call.fields["parent"], call.epoch) == (self.get_tip_block_id(tx), self._publisher.get_epoch(tx))
+        return is_current and self._has_called_since_restore(tx, [call])
 
     def import_certificate(self, tx: Transaction, data: bytes) -> bool:
         """Apply a peer's finality certificate (blocks with the tellers' signatures); return whether it was new.
@@ -245,6 +255,7 @@ class ConsensusEngine:
         group_id = reconvene.hash_group(calls.state.block_id, group)
         items = self.heartbeats.publish_heartbeat(ctx, group_id)
         if self.heartbeats.is_node_running and calls.can_confirm(group, self.heartbeats.get_group):
+            save_confirmed_calls(ctx.tx, (calls.calls[caller] for caller in sorted(group)))
             fields = {**calls.calls[self._member_id].fields, "group": group_id}
             items.append(self.publish_statement(ctx.tx, statements.RECONVENE, fields))
         return items

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance import reconvene, statements
 from coopnode.protocol.governance.reconvene import ReconveneRule
 from coopnode.protocol.governance.simplex import quorum_size
@@ -22,6 +23,8 @@ from coopnode.storage import Transaction
 
 STOPPED_AT_KEY = "teller_stopped_at"
 """Key in `meta`: the finalized block after which this node stopped signing, because members are reconvening."""
+CONFIRMED_CALLS_KEY = "teller_confirmed_calls"
+"""Key in `meta`: the signed calls of the group that this node last confirmed."""
 
 
 @dataclass(slots=True)
@@ -35,6 +38,8 @@ class ReconveneCalls:
     """When each member's call arrived, by the local clock."""
     confirmations: dict[bytes, dict[bytes, SignedStatement]] = field(default_factory=dict)
     """Group ID -> confirmations by member."""
+    confirmed_calls: dict[bytes, SignedStatement] = field(default_factory=dict)
+    """The calls of the group that this node has confirmed, as they were then."""
 
     def add(self, statement: SignedStatement, received_ms: int) -> None:
         """Add a call or confirmation by a member of the electorate."""
@@ -90,13 +95,15 @@ class ReconveneCalls:
     def build_proof(self, chosen: frozenset[bytes] | None) -> tuple[SignedStatement, ...]:
         """Return one statement per member of the group that a majority has confirmed, or none without such a group.
 
-        Confirmations name a group only by its ID. Its members are either `chosen` or just those who confirmed.
+        Confirmations name a group only by its ID. It is the one that this node confirmed, `chosen`, or just those who
+        confirmed.
         """
+        calls = self.calls | self.confirmed_calls
         for group_id, signers in self.confirmations.items():
-            for group in (chosen or (), signers.keys()):
+            for group in (self.confirmed_calls.keys(), chosen or (), signers.keys()):
                 confirmers = signers.keys() & group
                 if self.rule.is_majority(confirmers) and reconvene.hash_group(self.state.block_id, group) == group_id:
-                    return tuple(signers.get(caller) or self.calls[caller] for caller in sorted(group))
+                    return tuple(signers.get(caller) or calls[caller] for caller in sorted(group))
         return ()
 
     def list_double_confirmations(self) -> list[tuple[SignedStatement, SignedStatement]]:
@@ -123,6 +130,14 @@ def has_stopped(ctx: ValidationContext, all_calls: Iterable[ReconveneCalls], own
     return must_stop
 
 
+def save_confirmed_calls(tx: Transaction, calls: Iterable[SignedStatement]) -> None:
+    """Keep the calls of a group that this node confirms.
+
+    A confirmation cannot be taken back, so its proof must survive a caller who goes silent or replaces their call.
+    """
+    tx.meta.set(CONFIRMED_CALLS_KEY, encode([call.signed.to_bytes() for call in calls]))
+
+
 def load_calls(tx: Transaction, states: Mapping[bytes, CoopState]) -> dict[bytes, ReconveneCalls]:
     """Return the stored calls and confirmations by the block that they name, for the blocks in `states`."""
     by_block: dict[bytes, ReconveneCalls] = {}
@@ -133,4 +148,8 @@ def load_calls(tx: Transaction, states: Mapping[bytes, CoopState]) -> dict[bytes
             if state.block_id not in by_block:
                 by_block[state.block_id] = ReconveneCalls(state, reconvene.get_rule(state))
             by_block[state.block_id].add(statement, item.received_ms)
+    saved = tx.meta.get(CONFIRMED_CALLS_KEY) if by_block else None
+    for call in map(statements.decode_statement, unpack(saved) if saved else ()):
+        if call.fields["parent"] in by_block:
+            by_block[call.fields["parent"]].confirmed_calls[call.member_id] = call
     return by_block

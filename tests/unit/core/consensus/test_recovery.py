@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from coopnode.core.consensus.engine import CONSENSUS_KINDS
 from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.governance.statements import FINAL, RECONVENE
-from tests.support.members import InMemoryCoop
+from coopnode.protocol.p2p.items import ItemKind
+from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
@@ -105,6 +108,39 @@ def test_partially_delivered_call_does_not_fork_chain(net: InMemoryCoop) -> None
     assert get_dormant_ids(net) == set()
     assert_chain_consistent(net)
     assert_quiescent(net)
+
+
+def test_calling_twice_does_not_restart_the_wait(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:3])
+    net.stop("cora")
+    call_reconvene(net, "anna", "bert")
+    advance_time(net, MAJORITY_WAIT_S - 2)
+    call_reconvene(net, "bert")
+    advance_time(net, 6)
+    assert len(get_dormant_ids(net)) == 1
+
+
+def test_caller_cannot_void_the_confirmations_by_replacing_their_call(net: InMemoryCoop) -> None:
+    """The others have spent their only confirmation on a group that includes the caller."""
+    net.create_coop(*NAMES[:5])
+    net.stop("emil")
+    net.offline = {"anna", "bert", "cora"}
+    call_reconvene(net, "dora")
+    (call,) = get_sent_statements(net, RECONVENE)
+    later = {**call.fields, "updated_at_ms": call.fields["updated_at_ms"] + HOUR_MS}
+    replacement = sign_statement(net["dora"], RECONVENE, revision=call.revision + 1, **later)
+    net.offline = {"dora"}
+    net.is_lost = lambda source, target, item: statements.decode_statement(item.data).kind in CONSENSUS_KINDS
+    net.submit_items("anna", None, ItemKind.STATEMENT, call.signed.to_bytes())
+    call_reconvene(net, "anna", "bert", "cora")
+    advance_time(net, WAIT_S + 1)
+    assert sum(bool(statement.fields["group"]) for statement in get_sent_statements(net, RECONVENE)) >= 3
+
+    net.submit_items("anna", None, ItemKind.STATEMENT, replacement)
+    heal_network(net)
+    advance_time(net, 20)
+
+    assert set(get_coop_state(net).tellers) == {net[name].member_id for name in NAMES[:4]}
 
 
 def test_late_reconvene_call_is_left_out(net: InMemoryCoop) -> None:
