@@ -271,7 +271,7 @@ def record_absences(state: ReferenceState, voters: list[bytes], voted: list[byte
         member_row["absent_ms"] = member_row["absent_ms"] or now
         if limit and now - member_row["absent_ms"] >= limit and state.is_active(voter):
             dormant.append(voter)
-    if set(dormant) != set(state.active()):
+    if not set(state.teller_candidates()) <= set(dormant):
         for voter in dormant:
             state.members[voter].update(status="dormant", since_slot=state.slot, ready_ms=None)
 

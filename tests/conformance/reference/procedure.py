@@ -61,6 +61,11 @@ def amend(state: ReferenceState, poll: StateRow, statement: Statement) -> None:
     revisions = poll["revisions"]
     require(len(statement["data"]) - 64 <= 12288, "too_large")
     require(statement["id"] not in revisions[ADOPTED], "bad_action")
+    if (
+        revisions[AMENDMENT] is not None
+        and (current := parse_statement(revisions[AMENDMENT]))["member"] == statement["member"]
+    ):
+        require((current["epoch"], current["revision"]) <= (statement["epoch"], statement["revision"]), "bad_action")
     effects = [deepcopy(source["effect"]) for source in (parse_statement(poll["proposal"]), statement)]
     for effect in effects:
         for name in ("value", "rule", "term_ms", "amount_minor", "for_ms"):

@@ -324,7 +324,7 @@ def _record_participation(state: CoopState, poll: PollState, voters: frozenset[b
     """Record who did not vote in a poll, and make members who have not voted for too long dormant (non-voting).
 
     Absence is measured in time, not in polls, so flooding the co-op with polls cannot make others dormant. At least one
-    member always stays active.
+    teller candidate always remains, because the other active members' nodes may never run.
     """
     now_ms, limit_ms = state.time_ms, parameters.get_int_parameter(state.policy, "dormant_ms")
     changed, dormant = [], []
@@ -335,7 +335,7 @@ def _record_participation(state: CoopState, poll: PollState, voters: frozenset[b
             changed.append(entry)
         if since_ms and entry.is_active and 0 < limit_ms <= now_ms - since_ms:
             dormant.append(entry.without_readiness(state.slot, DORMANT))
-    if len(dormant) < len(state.active):
+    if state.members.teller_candidates.difference(entry.member_id for entry in dormant):
         changed += dormant
     # Only members know the proposal's signature, and every node derives the same salt from it.
     return replace(state.with_members(changed), absence_salt=poll.proposal.signed.signature[:16])

@@ -71,6 +71,10 @@ def check_amendment(amendment: SignedStatement, state: CoopState) -> PollState:
     poll = _get_amendable_poll(amendment, state)
     _require(len(amendment.signed.body) <= MAX_PROPOSAL_BYTES, "the amendment is too long", RejectionReason.TOO_LARGE)
     _require(amendment.statement_id not in poll.revisions.adopted_ids, "the amendment was already adopted")
+    current = poll.revisions.amendment
+    # Otherwise anybody could bring back a draft that its author replaced before a block recorded it.
+    is_outdated = current is not None and current.member_id == amendment.member_id and current.order > amendment.order
+    _require(not is_outdated, "a later amendment by the same author was adopted")
     revisions.check_germane(poll.proposal, amendment)
     amended = _revise(poll, replace(poll.revisions, amendment=amendment), state)
     effects.check_effect(amended.proposal, state)

@@ -15,9 +15,10 @@ from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.revisions import WORDING_FIELDS
+from coopnode.protocol.governance.secret_ballots.progress import SecretProgress
 from coopnode.protocol.governance.state import ACTIVE, DORMANT
 from coopnode.protocol.governance.tally import CountResult
-from tests.unit.protocol.builders import CoopHarness, MemberSigner, make_coop
+from tests.unit.protocol.builders import CoopHarness, MemberSigner, make_coop, make_member
 
 SPEND: dict[str, Any] = {"amount_minor": 9_000_000, "currency": "EUR", "to": "Van"}
 
@@ -72,6 +73,16 @@ def test_amended_value_takes_effect() -> None:
     harness.commit_block(harness.make_count_action(poll, [harness.make_ballot(poll, proposer, version=1)]))
     harness.now_ms += 8 * DAY_MS
     assert harness.commit_block().policy["fee_bp"] == 150
+
+
+def test_replaced_draft_cannot_be_adopted_after_its_correction() -> None:
+    harness = make_coop(3)
+    anna = get_members(harness)[0]
+    poll = harness.open_poll(proposer=anna)
+    draft, correction = (make_amendment(harness, anna, poll, text=text) for text in ("90,000", "9,000"))
+    harness.commit_block(correction)
+    with rejects("bad_action", "later amendment"):
+        harness.commit_block(draft)
 
 
 def test_amendments_and_endorsements_are_bounded() -> None:
@@ -168,6 +179,18 @@ def test_proxy_counts_toward_quorum_and_against_dormancy() -> None:
     assert [harness.state.members[member.member_id].status for member in (bert, carl)] == [ACTIVE, DORMANT]
 
 
+def test_dormancy_does_not_leave_the_seats_to_a_member_who_never_started() -> None:
+    harness = make_coop(2, dormant_ms=1, wait_ms=0)
+    founders = harness.state.active
+    harness.decide_poll("resolve", "")
+    poll = harness.open_poll()
+    harness.admit(make_member(50))
+    while poll.poll_id in harness.state.polls:
+        harness.count_poll(poll, "")
+    assert harness.get_poll_result(poll) is PollResult.NO_QUORUM
+    assert (len(harness.state.active), harness.state.tellers) == (3, founders)
+
+
 def test_lowered_limit_keeps_oldest_proxy_and_secret_polls_have_none() -> None:
     harness = make_coop(4)
     anna, bert, carl, _ = get_members(harness)
@@ -177,7 +200,7 @@ def test_lowered_limit_keeps_oldest_proxy_and_secret_polls_have_none() -> None:
     harness.enact("set_parameter", name="max_proxies", value=1)
     poll = harness.open_poll()
     assert poll.proxies == ((carl.member_id, anna.member_id),)
-    secret = replace(poll, proposal=replace(poll.proposal, fields={**poll.proposal.fields, "secret": True}))
+    secret = replace(poll, secret=SecretProgress((), 0))
     assert proxies.update_poll_proxies(harness.state.with_poll(secret)).polls[poll.poll_id].proxies == ()
 
 
