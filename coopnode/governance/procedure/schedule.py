@@ -26,7 +26,7 @@ def find_zone(name: str | None) -> tzinfo | None:
         if name and re.fullmatch(_OFFSET, name):
             return datetime.strptime(name, "%z").tzinfo
         return ZoneInfo(name) if name else None
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except (ZoneInfoNotFoundError, ValueError, OSError, TypeError):  # TypeError if the name leads through a module.
         return None
 
 

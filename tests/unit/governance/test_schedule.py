@@ -47,5 +47,6 @@ def test_unclear_date_is_refused(text: str, message: str) -> None:
         parse_moment(text)
 
 
-def test_unknown_zone_from_another_node_falls_back_to_utc() -> None:
-    assert format_moment(0, "Mars/Olympus") == "1 Jan 1970, 00:00 UTC"
+@pytest.mark.parametrize("zone", ["Mars/Olympus", "Europe", "__init__/x", "../x", "+99:99"])
+def test_unknown_zone_from_another_node_falls_back_to_utc(zone: str) -> None:
+    assert format_moment(0, zone) == "1 Jan 1970, 00:00 UTC"
