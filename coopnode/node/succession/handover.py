@@ -33,7 +33,7 @@ from coopnode.treasury.rpc_schemas import ExportJournal, ExportStatements
 
 SCHEDULED_KEY = "scheduled_succession"
 """Key in `meta`: the successor's co-op ID and genesis bundle, and the invitation unless this member founded it."""
-COOP_META_PREFIXES = ("application", "invitation", "own_ballot/", "own_pending_", "resubmit_", "teller_recovery_")
+COOP_META_PREFIXES = ("application", "invitation", "own_ballot/", "own_pending_", "resubmit_", "teller_", "trustee_")
 """Prefixes of the keys in `meta` that describe unfinished business in the predecessor."""
 TREASURY_COLLECTIONS = (ACCOUNT_COLLECTION, COST_COLLECTION, COUNTERSIGNED, JOURNAL_COLLECTION, RECORD_COPIES)
 """This member's records that would make the successor's treasury charge or pay the same amounts again."""

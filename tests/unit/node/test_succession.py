@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.consensus import trustee_secrets
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.publisher import CatalogPublisher
@@ -78,6 +79,14 @@ def test_other_members_data_is_dropped_and_the_chain_is_archived(net: InMemoryCo
     assert old_state.block_id in [block.block_id for block in blocks.decode_certificate(certificates[-1]).blocks]
     with pytest.raises(NotFoundError):
         net.run_operation("anna", rpc(GetPredecessorFile), path="../keys.json")
+
+
+def test_key_shares_for_unfinished_secret_polls_are_erased(net: InMemoryCoop) -> None:
+    net.create_coop("anna")
+    net.run_operation("anna", rpc(CreateSuccessor))
+    net["anna"].context.write(trustee_secrets.save_secret, bytes(32), trustee_secrets.TrusteeSecret(0, bytes(32)))
+
+    assert reopen(net, "anna").database.read(trustee_secrets.load_secrets) == {}
 
 
 def test_second_succession_keeps_both_archives_and_the_origin(net: InMemoryCoop) -> None:
