@@ -49,6 +49,7 @@ MAX_HEAD_BYTES = 512
 MAX_DELTA_OPS = 1_000
 MAX_DELTA_BYTES = 1 * MIB
 MAX_CLOCK_SKEW_MS = 5 * 60 * 1000  # How far in the future a head or block may be dated.
+MAX_BLOCK_AGE_MS = 24 * 3_600_000  # How far in the past a block may be dated. Allows for a wrong time zone.
 STREAM_PUBLIC = 0
 STREAM_MEMBERS = 1
 MAX_STREAM = 15

@@ -21,7 +21,7 @@ from coopnode.protocol.governance.blocks import Block, FinalityCertificate
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_CLOCK_SKEW_MS
 
 
 def validate_block(block: Block, before: CoopState, base_state: CoopState, block_context: BlockContext) -> CoopState:
@@ -48,7 +48,13 @@ def validate_block(block: Block, before: CoopState, base_state: CoopState, block
 
 
 def check_block_time(block: Block, now_ms: int) -> None:
-    """Raise ProtocolError (wrong_time) if the block is over 5 minutes ahead of our clock. Check before voting."""
+    """Raise ProtocolError (wrong_time) if the block is over 5 minutes ahead of our clock or a day behind it.
+
+    Check before voting. An idle co-op's last block can be months old, so without the second limit a leader could
+    backdate a block to skip a poll's notice and voting periods, or to withdraw a proposal that is losing.
+    """
+    if block.time_ms < now_ms - MAX_BLOCK_AGE_MS:
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the block is dated more than a day behind this node's clock")
     if block.time_ms > now_ms + MAX_CLOCK_SKEW_MS:
         raise ProtocolError(RejectionReason.WRONG_TIME, "the block is dated ahead of this node's clock")
 

@@ -296,9 +296,12 @@ class SimplexConsensus:
                 # With up to three tellers, a restored node may get back its final vote but not an accept vote that
                 # nobody received. It must accept again or the slot never ends, because it cannot skip after voting
                 # final.
-                if slot_state.final_voters & own_bit and not slot_state.finals.get(proposal.block_id, 0) & own_bit:
+                has_voted_final = slot_state.final_voters & own_bit
+                if has_voted_final and not slot_state.finals.get(proposal.block_id, 0) & own_bit:
                     continue
-                if self._is_justified(proposal) and (can_accept is None or can_accept(proposal.block_id)):
+                if self._is_justified(proposal) and (
+                    has_voted_final or can_accept is None or can_accept(proposal.block_id)
+                ):
                     return self._make_vote(VoteKind.ACCEPT, self._slot, proposal.block_id)
         if slot_state.final_voters & own_bit:
             return None

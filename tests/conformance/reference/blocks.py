@@ -368,5 +368,6 @@ def op_certificates(inputs: VectorInput) -> VectorOutput:
 
 
 def op_block_time(inputs: VectorInput) -> VectorOutput:
-    require(parse_statement(unhex(inputs["block"]), "block")["time_ms"] <= inputs["now_ms"] + 300000, "wrong_time")
+    ahead_ms = parse_statement(unhex(inputs["block"]), "block")["time_ms"] - inputs["now_ms"]
+    require(-86400000 <= ahead_ms <= 300000, "wrong_time")
     return {}

@@ -609,5 +609,7 @@ def build_chain_vectors() -> list[Vector]:
         make_vector(
             "a millisecond more", "may not", "block_time", "wrong_time", block=block.hex(), now_ms=NOW_MS - 300_001
         ),
+        make_vector("a day behind", "may be signed", "block_time", block=block.hex(), now_ms=NOW_MS + 86_400_000),
+        make_vector("backdated", "may not", "block_time", "wrong_time", block=block.hex(), now_ms=NOW_MS + 86_400_001),
         *build_parameter_vectors(),
     ]

@@ -738,6 +738,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/governance/block_validation.py",
+        (
+            "if block.time_ms < now_ms - MAX_BLOCK_AGE_MS:",
+            "if False:",
+            "unit/core/consensus/test_block_dates.py::test_leader_cannot_shorten_a_vote_by_backdating",
+        ),
+    ),
+    *_in_file(
         "coopnode/protocol/governance/admission.py",
         (
             "        if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:",

@@ -104,6 +104,13 @@ def test_block_time_may_be_at_most_five_minutes_ahead() -> None:
         block_validation.check_block_time(block, block.time_ms - MAX_CLOCK_SKEW_MS - 1)
 
 
+def test_block_time_may_be_at_most_a_day_behind() -> None:
+    block = make_coop(1).make_block()
+    block_validation.check_block_time(block, block.time_ms + 86_400_000)
+    with raises_rejection(RejectionReason.WRONG_TIME):
+        block_validation.check_block_time(block, block.time_ms + 86_400_001)
+
+
 # Finalization
 
 

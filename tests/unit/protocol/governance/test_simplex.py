@@ -140,6 +140,15 @@ def test_early_block_is_not_accepted_yet() -> None:
     assert drain_votes(engine) == ["accept 1 p"]
 
 
+def test_teller_that_voted_final_accepts_the_block_however_late() -> None:
+    """After a restore it may lack its accept vote, and it cannot skip the slot."""
+    engine = make_engine("B")
+    engine.add_proposal(make_proposal("p", 1))
+    receive_votes(engine, "B final 1 p")
+    vote = engine.next_vote(0, is_pending=False, can_accept=lambda _: False)
+    assert vote == ConsensusVote(b"B", VoteKind.ACCEPT, 1, b"p")
+
+
 def test_non_teller_follows_without_voting() -> None:
     for me in ("Z", None):
         engine = make_engine(me)
