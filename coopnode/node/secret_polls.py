@@ -40,5 +40,5 @@ async def fetch_export_records(host: ForwardingHost, forwarder: QueryForwarder, 
 
 async def _complete_ballots(host: ForwardingHost, forwarder: QueryForwarder, poll: PollState) -> bool:
     return await host.read(load_counted_ballots, poll) is not None or await fetch_ballots(
-        host, forwarder, poll.poll_id, poll.require_secret().ballots_hash
+        host, forwarder, poll.poll_id, poll.require_secret().ballots_hash, is_last_count=True
     )

@@ -29,13 +29,18 @@ _RESPONSE_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
 MAX_PAGES = 256
 
 
-async def fetch_ballots(host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes) -> bool:
-    """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them."""
+async def fetch_ballots(
+    host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes, *, is_last_count: bool = False
+) -> bool:
+    """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them.
+
+    With *is_last_count*, they replace any that were fetched for an earlier count, such as a void one.
+    """
     async for fetch in forwarder.iter_fetchers():
         ballots = await _fetch_pages(fetch, poll_id, BALLOT)
         is_complete = hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root
         if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_membership(), poll_id, ballots):
-            await host.write(_store_ballots, poll_id, ballots)
+            await host.write(_replace_ballots if is_last_count else _store_ballots, poll_id, ballots)
             return True
     return False
 
@@ -97,4 +102,9 @@ def _parse_response(data: bytes, kind: str) -> tuple[bool, list[SignedStatement]
 
 
 def _store_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+    tx.poll_archive.add_statements(poll_id, ballots)
+
+
+def _replace_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+    tx.poll_archive.delete_statements(poll_id, BALLOT)
     tx.poll_archive.add_statements(poll_id, ballots)

@@ -15,9 +15,10 @@ from coopnode.node import secret_polls
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance import statements
 from coopnode.web.api import chain_and_joining
 from tests.support.lying_trustee import make_liar
-from tests.support.members import InMemoryCoop, MemberNode
+from tests.support.members import InMemoryCoop, MemberNode, sign_statement
 from tests.support.network import wait_until
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
 
@@ -97,6 +98,11 @@ async def test_trustee_who_missed_the_count_fetches_the_ballots_and_decrypts(
     net.offline = set()
     sync_all(net)
     assert get_poll(net, poll)["state"] == "counting"
+    # A ballot left from an earlier count must not keep the archive from matching this one.
+    stale = sign_statement(net["bert"], statements.BALLOT, proposal=bytes.fromhex(poll), choice=b"void")
+    net["emil"].context.write(
+        lambda tx: tx.poll_archive.add_statements(bytes.fromhex(poll), [statements.decode_statement(stale)])
+    )
 
     fetcher: Any = FakeBallotFetcher(net["emil"], net["anna"], lambda answer: answer)
     monkeypatch.setattr(secret_polls, "CHECK_INTERVAL_S", 0.01)
