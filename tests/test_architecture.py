@@ -42,6 +42,7 @@ PROTOCOL_IMPORTS = {
     "json",
     "math",
     "re",
+    "struct",
     "typing",
     "zlib",
 }
