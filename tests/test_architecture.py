@@ -43,6 +43,7 @@ PROTOCOL_IMPORTS = {
     "json",
     "math",
     "re",
+    "struct",
     "typing",
     "zlib",
 }

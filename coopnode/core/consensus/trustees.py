@@ -7,18 +7,21 @@ protocol/spec/secret-ballots.md.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
+from coopnode.common.parallel import check_in_parallel
 from coopnode.core.consensus import trustee_secrets
 from coopnode.core.consensus.tally import PublishStatement
 from coopnode.core.consensus.trustee_secrets import TrusteeSecret
 from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS, SecretStep
 from coopnode.protocol.governance.secret_ballots.trustees import TrusteeStep, list_participants
 from coopnode.protocol.governance.state import CoopState
@@ -42,6 +45,14 @@ def load_counted_ballots(tx: Transaction, poll: PollState) -> list[SignedStateme
     return ballots if ballots_hash == poll.require_secret().ballots_hash else None
 
 
+def verify_counted_ballots(ballots: Sequence[SignedStatement], poll: PollState, membership: CoopMembership) -> None:
+    """Verify the signatures of a poll's ballots and, on all cores, their proofs. Raises ProtocolError."""
+    for ballot in ballots:
+        statements.verify_author(ballot, membership.coop_id, membership.get_identity)
+    if poll.secret is not None:
+        check_in_parallel(lambda ballot: elections.verify_ballot(ballot, poll, membership.coop_id), ballots)
+
+
 class TrusteeBoard:
     """The trustee messages that this node holds. A cache of the database; use a new one after each block."""
 
@@ -51,7 +62,10 @@ class TrusteeBoard:
         self._by_step: dict[tuple[bytes, int, str], dict[bytes, SignedStatement]] = {}
 
     def get_messages(self, tx: Transaction, poll: PollState) -> dict[bytes, SignedStatement]:
-        """Return the first message of the poll's current step that arrived from each member."""
+        """Return each member's message for the poll's current step; of several, the one with the lowest ID.
+
+        If the order of arrival decided, two faulty trustees could make honest tellers refuse each other's blocks.
+        """
         self._update(tx)
         secret = poll.require_secret()
         return self._by_step.get((poll.poll_id, secret.attempt, secret.step), {})
@@ -95,7 +109,9 @@ class TrusteeBoard:
         for item in tx.gossip_items.list_by_topic(TRUSTEE_TOPIC, after=self._seq):
             self._seq, message = item.seq, statements.decode_statement(item.data)
             self._by_id[message.statement_id] = message
-            self._by_step.setdefault(_get_subject(message), {}).setdefault(message.member_id, message)
+            by_author = self._by_step.setdefault(_get_subject(message), {})
+            if message.statement_id <= by_author.get(message.member_id, message).statement_id:
+                by_author[message.member_id] = message
 
 
 def _get_subject(message: SignedStatement) -> tuple[bytes, int, str]:

@@ -10,6 +10,7 @@ import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
 
+from coopnode.core.consensus.trustees import verify_counted_ballots
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.p2p.peer_client import BALLOTS_PATH
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
@@ -17,7 +18,6 @@ from coopnode.protocol import validation
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.statements import BALLOT, TRUSTEE, SignedStatement
 from coopnode.protocol.limits import MAX_ITEMS, MAX_SIGNED_BYTES
 from coopnode.storage import Transaction
@@ -29,13 +29,18 @@ _RESPONSE_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
 MAX_PAGES = 256
 
 
-async def fetch_ballots(host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes) -> bool:
-    """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them."""
+async def fetch_ballots(
+    host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes, *, is_last_count: bool = False
+) -> bool:
+    """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them.
+
+    With *is_last_count*, they replace any that were fetched for an earlier count, such as a void one.
+    """
     async for fetch in forwarder.iter_fetchers():
         ballots = await _fetch_pages(fetch, poll_id, BALLOT)
         is_complete = hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root
         if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_membership(), poll_id, ballots):
-            await host.write(_store_ballots, poll_id, ballots)
+            await host.write(_replace_ballots if is_last_count else _store_ballots, poll_id, ballots)
             return True
     return False
 
@@ -65,9 +70,7 @@ def _can_decrypt(membership: CoopMembership, poll_id: bytes, ballots: Sequence[S
     if poll is None or poll.secret is None:
         return True
     try:
-        for ballot in ballots:
-            statements.verify_author(ballot, membership.coop_id, membership.get_identity)
-            elections.verify_ballot(ballot, poll, membership.coop_id)
+        verify_counted_ballots(ballots, poll, membership)
     except ProtocolError:
         return False
     return True
@@ -99,4 +102,9 @@ def _parse_response(data: bytes, kind: str) -> tuple[bool, list[SignedStatement]
 
 
 def _store_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+    tx.poll_archive.add_statements(poll_id, ballots)
+
+
+def _replace_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+    tx.poll_archive.delete_statements(poll_id, BALLOT)
     tx.poll_archive.add_statements(poll_id, ballots)

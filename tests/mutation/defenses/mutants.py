@@ -738,6 +738,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/governance/block_validation.py",
+        (
+            "if block.time_ms < now_ms - MAX_BLOCK_AGE_MS:",
+            "if False:",
+            "unit/core/consensus/test_block_dates.py::test_leader_cannot_shorten_a_vote_by_backdating",
+        ),
+    ),
+    *_in_file(
         "coopnode/protocol/governance/admission.py",
         (
             "        if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:",
@@ -1229,8 +1237,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/core/ingest/pipeline.py",
         (
-            "        statement_rules.verify_proofs(statement, membership.roster)\n",
-            "",
+            "statement_rules.verify_proofs(statement, membership.roster)",
+            "pass",
             "unit/governance/test_secret_polls.py::test_copied_or_plain_ballot_is_neither_stored_nor_forwarded",
         ),
     ),

@@ -9,7 +9,8 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.consensus import trustee_secrets
-from coopnode.core.consensus.trustees import TrusteeService
+from coopnode.core.consensus.trustees import TrusteeBoard, TrusteeService
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.governance.rpc_schemas import (
     CastBallot,
     CreateProposal,
@@ -312,3 +313,45 @@ def test_tellers_refuse_false_totals(coop: InMemoryCoop) -> None:
         advance_time(coop)
         assert show(coop, poll)["state"] == "counting"
     wait_for(coop, poll, "enacted")
+
+
+def test_tellers_agree_on_which_of_a_trustees_two_messages_counts(
+    coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Anna gets Emil's valid keys first, and Bert his junk."""
+    silence_trustees(monkeypatch, coop, "keys", "emil")
+    poll = get_state(coop, open_poll(coop, secret=True))
+    coop.offline = set(FIVE)
+    fields = {"poll": poll.poll_id, "attempt": 0, "step": "keys"}
+    keys = key_generation.make_trustee_keys(bytes(32))
+    both = [sign_statement(coop["emil"], TRUSTEE, **fields, data=data) for data in (keys, b"junk")]
+    coop.submit_items("anna", None, ItemKind.STATEMENT, *both)
+    coop.submit_items("bert", None, ItemKind.STATEMENT, *reversed(both))
+    annas, berts = (coop[name].context.database.read(TrusteeBoard().get_messages, poll) for name in FIVE[:2])
+    assert annas[coop["emil"].member_id].statement_id == berts[coop["emil"].member_id].statement_id
+
+
+def test_replayed_ballot_costs_no_verification(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    poll = open_poll(coop, secret=True)
+    for choice in ("yes", "no"):
+        cast_ballots(coop, poll, anna=choice)
+    old_ballot = min(get_sent_statements(coop, BALLOT), key=lambda ballot: ballot.order)
+    monkeypatch.setattr(ballots, "check_ballot", lambda *_: pytest.fail("the proofs were verified"))
+    (result,) = coop.submit_items("carl", None, ItemKind.STATEMENT, old_ballot.signed.to_bytes())
+    assert result.reason is RejectionReason.SUPERSEDED
+
+
+def test_erased_secrets_are_in_no_file_even_if_the_trustee_has_left(coop: InMemoryCoop) -> None:
+    poll = open_poll(coop, secret=True, window_ms=10_000)
+    secrets = {name: load_secrets(coop, name)[bytes.fromhex(poll)] for name in FIVE}
+
+    def list_holders() -> list[str]:
+        files = {name: [path.read_bytes() for path in (coop.path / name).rglob("*") if path.is_file()] for name in FIVE}
+        return [name for name in FIVE if any(value in data for value in secrets[name][1:] for data in files[name])]
+
+    coop.run_operation("emil", rpc(LeaveCoop), reason="")
+    advance_time(coop, 2)
+    assert list_holders() == list(FIVE[:4])
+    cast_ballots(coop, poll, anna="yes", bert="yes")
+    wait_for(coop, poll, "enacted")
+    assert list_holders() == []
