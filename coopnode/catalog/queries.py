@@ -50,6 +50,7 @@ LISTING_FIELDS = (
     "tax_bp",
     "tax_included",
     "tax_category",
+    "tax_class",
     "base_quantity",
     "quantity_step",
     "deposit_minor",

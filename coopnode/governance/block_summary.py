@@ -205,8 +205,17 @@ def _describe_poll_result(result: PollResult) -> Phrase:
 
 
 def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
-    """Yield the passed polls whose decision took effect or became void in a block."""
+    """Yield the polls that took effect, became void or lapsed in a block."""
     for poll_id, outcome in after.outcomes.items():
+        poll = before.polls.get(poll_id)
+        if (
+            poll is not None
+            and outcome.result is PollResult.NO_QUORUM
+            and poll.secret
+            and poll.secret.is_generating_key
+        ):
+            text = make_phrase("{title} lapsed: too few tellers remain for a secret ballot.", title=_quote_title(poll))
+            yield BlockChange("ended", text, poll)
         if poll_id in before.outcomes or outcome.result not in (PollResult.PASSED, PollResult.VOID):
             continue
         poll = before.polls[poll_id]

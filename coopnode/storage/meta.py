@@ -28,7 +28,9 @@ class MetaTable:
     def delete_by_prefix(self, prefix: str) -> None:
         """Delete every key that starts with *prefix*."""
         names = self._connection.execute("SELECT name FROM meta").fetchall()
-        self._connection.executemany("DELETE FROM meta WHERE name = ?", [row for row in names if row[0].startswith(prefix)])
+        self._connection.executemany(
+            "DELETE FROM meta WHERE name = ?", [row for row in names if row[0].startswith(prefix)]
+        )
 
     def get_int(self, name: str) -> int:
         """Return an integer stored with `set_int`, or 0 if it is unset."""

@@ -10,13 +10,17 @@ from dataclasses import replace
 from itertools import takewhile
 
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, member_effects, proxies
+from coopnode.protocol.governance import effects, member_effects, parameters, proxies
 from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretStep
 from coopnode.protocol.governance.state import ACTIVE, CoopState
 
 
 def begin_block(state: CoopState) -> CoopState:
     """Return the co-op state on which a block's first action runs. `state` must have the block's time."""
+    for poll in state.polls.values():
+        if 0 < _get_lapse_ms(poll, state) <= state.time_ms:
+            state = state.with_outcome(poll, PollResult.NO_QUORUM)
     return apply_due_effects(_remove_expired_attestations(state))
 
 
@@ -40,9 +44,20 @@ def next_due_ms(state: CoopState) -> int | None:
     times.append(state.elected_until_ms)
     times.extend(until_ms for holders in state.offices.values() for _, until_ms in holders)
     for poll in state.polls.values():
+        times.append(_get_lapse_ms(poll, state))
         if poll.enact_at_ms is not None and not member_effects.get_open_appeals(poll, state):
             times.append(poll.enact_at_ms)
     return min(filter(None, times), default=None)
+
+
+def _get_lapse_ms(poll: PollState, state: CoopState) -> int:
+    """Return when a secret poll ends because the co-op has too few tellers to make its key, or 0 if it has enough.
+
+    It never becomes an open poll, but must not block an appealed expulsion or a new proposal for ever either.
+    """
+    if poll.secret is None or poll.secret.step is not SecretStep.KEYS or len(state.tellers) >= MIN_TRUSTEES:
+        return 0
+    return poll.secret.deadline_ms + parameters.get_int_parameter(state.policy, "decryption_ms")
 
 
 def _restore_voting_rights(state: CoopState) -> CoopState:

@@ -81,7 +81,6 @@ PATH_PARAMS: dict[str, Any] = {
     "key": Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Testimonial key.")],
     "sku": Annotated[str, Meta(min_length=1, max_length=64, description="The seller's SKU; encode a slash as %2F.")],
     "id": Annotated[HexHash, describe_field("Proposal ID.")],
-    "poll": Annotated[HexHash, describe_field("Proposal ID.")],
     "block": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
     "storefront": Annotated[str, describe_field("Storefront key.")],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.conformance.reference import procedure
+from tests.conformance.reference import procedure, secret_polls
 from tests.conformance.reference.effects import enact_poll, has_appeal, pending_expulsions
 from tests.conformance.reference.encoding import (
     Validator,
@@ -254,6 +254,11 @@ def execute_block(
     if parent.teller_epoch != epoch_state.teller_epoch:
         require(not actions, "bad_action")
         return state
+    for poll_id, poll in list(state.polls.items()):
+        secret = secret_polls.get_secret(poll)
+        is_stuck = secret.get("step") == "keys" and len(parent.tellers()) < 3
+        if is_stuck and secret["deadline"] + state.get_number("decryption_ms") <= time_ms:
+            state.close_poll(poll_id, "no_quorum")
     apply_due_effects(state)
     for action in actions:
         apply_action(state, action)

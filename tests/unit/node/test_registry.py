@@ -19,6 +19,7 @@ OPEN_FIELDS = {
     "BarcodeSuggestion.listing",
     "BuyItems.data",
     "InventoryItemDetails.listing",
+    "IssueInvoice.data",
     "RoomHistoryEntry.change",
     "RoomHistoryEntry.old_values",
     "SubmitOrderAction.data",

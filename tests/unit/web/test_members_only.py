@@ -101,7 +101,7 @@ def planted(net: InMemoryCoop) -> PlantedCoop:
     net.offline.add("dora")
     coop.secrets_before_removal = coop.list_secrets()
 
-    van = coop.propose("van", {"kind": "resolve"}, {"anna": "yes", "bert": "no", "carl": "yes"}, title="Share a van")
+    van = coop.propose("van", {"kind": "resolve"}, {"anna": "yes", "bert": "yes"}, title="Share a van")
     suspension = {"kind": "suspend", "member": coop.get_id("carl"), "for_ms": LONG_MS}
     coop.propose("suspension", suspension, {"anna": "yes", "bert": "yes"})
     advance_time(net)
@@ -266,7 +266,7 @@ async def test_peer_endpoints_serve_members_business_only_to_members(
 
     preview, roster = net["applicant"].context.require_membership().roster, get_coop_state(net)
     assert (preview.current, preview.members.absences) == (roster.current, b"")
-    assert roster.members.absences, "Carl missed the vote on his suspension"
+    assert roster.members.absences, "Carl missed the vote on the van"
     accusations = {marker.encode() for marker in planted.markers if marker.endswith("accusation")}
     for bodies in found.pop("carl"):  # the accused, while suspended
         assert find_secrets(accusations, bodies).keys() == accusations

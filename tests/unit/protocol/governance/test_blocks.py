@@ -151,7 +151,7 @@ def test_identity_without_first_statement_is_rejected() -> None:
         blocks.resolve_identities([scenario.statements[name].signed.to_bytes() for name in ("A2", "A3")])
 
 
-def test_founder_must_sign_with_first_key() -> None:
+def test_founder_signs_with_first_or_latest_key() -> None:
     scenario = IdentityScenario("A1 -> A2")
     identity = scenario.resolve()
     body = blocks.encode_genesis_body(
@@ -164,8 +164,9 @@ def test_founder_must_sign_with_first_key() -> None:
         return blocks.encode_genesis_bundle(body, [blocks.sign_genesis(body, scenario.signing_seed(key))], log)
 
     assert blocks.verify_genesis(make_bundle("A1"), coop_id).founders == (identity,)
+    assert blocks.verify_genesis(make_bundle("A2"), coop_id).founders == (identity,)
     with raises_rejection(RejectionReason.BAD_SIGNATURE):
-        blocks.verify_genesis(make_bundle("A2"), coop_id)
+        blocks.verify_genesis(make_bundle("A3"), coop_id)
 
 
 def test_certificate_round_trips_with_sorted_votes() -> None:

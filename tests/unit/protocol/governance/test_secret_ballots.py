@@ -10,7 +10,7 @@ import pytest
 from coopnode.protocol.crypto.belenios import key_generation
 from coopnode.protocol.crypto.belenios.ballots import BallotOwner
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.governance import polls, state_restoration, statements, tally
+from coopnode.protocol.governance import polls, scheduled_effects, state_restoration, statements, tally
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -163,6 +163,19 @@ def test_empty_approval_is_a_vote_against_in_an_election() -> None:
     assert coop.get_poll_result(poll) is PollResult.REJECTED
     with raises_rejection(WRONG_COUNT):
         elections.count_totals(poll, [1, 4])
+
+
+def test_poll_lapses_if_the_coop_has_too_few_tellers_for_a_key() -> None:
+    coop = make_coop(5)
+    poll = coop.open_poll(secret=True)
+    lapse_ms = poll.require_secret().deadline_ms + 14 * DAY_MS
+    shrunk = coop.state.with_members(replace(coop.state.members[key], status="left") for key in coop.state.active[2:])
+
+    assert scheduled_effects.next_due_ms(shrunk) == lapse_ms
+    assert poll.poll_id in scheduled_effects.begin_block(replace(shrunk, time_ms=lapse_ms - 1)).polls
+    assert poll.poll_id in scheduled_effects.begin_block(replace(coop.state, time_ms=lapse_ms)).polls
+    outcomes = scheduled_effects.begin_block(replace(shrunk, time_ms=lapse_ms)).outcomes
+    assert outcomes[poll.poll_id].result is PollResult.NO_QUORUM
 
 
 def test_late_key_postpones_the_whole_voting_period() -> None:

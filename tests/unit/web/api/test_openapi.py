@@ -15,6 +15,7 @@ from coopnode.common.schemas import get_query_schemas
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.join import APPLICATIONS_PATH
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH
 from coopnode.web.api import openapi, routing
 from coopnode.web.api.endpoints import ENDPOINTS, EVENT_STREAM, PATH_PARAMS
 from coopnode.web.app import create_app
@@ -22,7 +23,14 @@ from coopnode.web.middleware.responses import MAX_URL_BYTES
 from tests.support.members import InMemoryCoop
 from tests.unit.web.populated_coop import populated_coop
 
-UNDESCRIBED_PATHS = {"/gossip/v1", APPLICATIONS_PATH, MESSAGES_PATH, RELAY_FETCH_PATH}
+UNDESCRIBED_PATHS = {
+    "/gossip/v1",
+    APPLICATIONS_PATH,
+    MESSAGES_PATH,
+    RELAY_FETCH_PATH,
+    BLOCKS_PATH,
+    BALLOTS_PATH + "/{poll}",
+}
 """OpenAPI cannot describe WebSockets, or the requests that are accepted only inside one."""
 
 
