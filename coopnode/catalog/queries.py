@@ -51,6 +51,7 @@ LISTING_FIELDS = (
     "tax_included",
     "tax_category",
     "tax_class",
+    "exemption_reason",
     "base_quantity",
     "quantity_step",
     "deposit_minor",

@@ -161,6 +161,7 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
         int | str | None, describe_field('Tax rate in basis points; a fraction is a string: "887.5".')
     ] = None
     tax_category: Annotated[str, describe_field("E: tax exempt. O: outside the scope of tax.")] = ""
+    exemption_reason: Annotated[str, describe_field("Why no tax is charged.")] = ""
     tax_class: Annotated[str, describe_field("Selects the rate in the seller's table of rates by destination.")] = ""
     tax_included: Annotated[bool | None, describe_field("Whether the price includes tax.")] = None
     price_tiers: Annotated[
