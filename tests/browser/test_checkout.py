@@ -186,10 +186,10 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     await page.get_by_label("Quantity").fill("6")
     await page.get_by_role("button", name="Add to cart").click()
     await page.get_by_role("button", name="Check out").click()
-    await page.get_by_role("button", name="Buy now for €4.50").click()
+    await page.get_by_role("button", name="Buy now for €4.46").click()  # 6 × 0.7425, rounded once
     await expect(page.get_by_text("accepted", exact=True)).to_be_visible()
     (order_row,) = (await corner.perform(rpc(ListOrders)))["orders"]
-    assert (order_row["total"]["minor"], order_row["for_guest"]) == (450, False)
+    assert (order_row["total"]["minor"], order_row["for_guest"]) == (446, False)
 
 
 def _known_discounts(tx: Transaction, reader: RunningNode, seller: RunningNode) -> list[object]:

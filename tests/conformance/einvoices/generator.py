@@ -228,7 +228,7 @@ class _Scenario:
                 "anna",
                 order,
                 "receive_return",
-                lines=[[line["line"], encode_decimal(min(1, Decimal(line["quantity"])))]],
+                lines=[[line["line"], encode_decimal(min(Decimal(1), Decimal(line["quantity"])))]],
             )
             self.env.send_event("anna", order, "credit_note")
         elif outcome > 0.9:

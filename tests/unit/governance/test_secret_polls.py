@@ -322,7 +322,7 @@ def test_tellers_agree_on_which_of_a_trustees_two_messages_counts(
     silence_trustees(monkeypatch, coop, "keys", "emil")
     poll = get_state(coop, open_poll(coop, secret=True))
     coop.offline = set(FIVE)
-    fields = {"poll": poll.poll_id, "attempt": 0, "step": "keys"}
+    fields: dict[str, Any] = {"poll": poll.poll_id, "attempt": 0, "step": "keys"}
     keys = key_generation.make_trustee_keys(bytes(32))
     both = [sign_statement(coop["emil"], TRUSTEE, **fields, data=data) for data in (keys, b"junk")]
     coop.submit_items("anna", None, ItemKind.STATEMENT, *both)

@@ -22,6 +22,7 @@ from coopnode.protocol.governance import state
 from coopnode.protocol.governance.charter import DAY_MS, VotingRule
 from coopnode.protocol.governance.polls import InterimResult, PollResult
 from coopnode.protocol.governance.revisions import ProposalRevisions
+from coopnode.protocol.governance.secret_ballots.progress import SecretProgress
 from coopnode.protocol.governance.state import (
     ACTIVE,
     ASSOCIATE,
@@ -192,6 +193,8 @@ def make_different_value(value: Any) -> Any:
             return value._replace(voters=value.voters + 1)
         case ProposalRevisions():
             return replace(value, version=value.version + 1)
+        case SecretProgress():
+            return replace(value, attempt=value.attempt + 1)
         case tuple():
             return value[1:] if value else ((1,),)
         case None:
@@ -241,6 +244,7 @@ def test_every_part_of_state_affects_hash() -> None:
     }
     state = replace(state, proxies={b"giver": ProxyEntry(b"holder", 1, 2, 3, 4)}, resignations={(b"a", "board"): (1,)})
     lines |= {"proxies": b"giver", "resignations": (b"a", "board")}
+    state = state.with_poll(replace(poll, secret=SecretProgress((), 1)))
     others = [replace(state, teller_epoch=99), replace(state, elected=state.elected[::-1])]
     for name, key in lines.items():
         others += [replace(state, **{name: table}) for table in make_table_variants(getattr(state, name), key)]  # type: ignore[arg-type]

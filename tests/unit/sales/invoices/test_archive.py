@@ -18,7 +18,6 @@ from lxml import etree
 from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -149,9 +148,8 @@ def test_invoice_outlives_erasure_until_its_retention_ends(
 
     def run_tasks(now_ms: int) -> None:
         monkeypatch.setattr(type(shop.net[name].context.env), "now_ms", lambda _: now_ms)
-        shop.net.run_operation(
-            name, lambda tx, context: (handlers.run_order_tasks(MessageBox(tx, context)), PostCommit())
-        )
+        context = shop.net[name].context
+        context.write(lambda tx: handlers.run_order_tasks(MessageBox(tx, context)))
 
     run_tasks(end_ms - 1)
     assert export_file(shop, name, order, "invoice") == issued
