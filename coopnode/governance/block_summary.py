@@ -280,7 +280,7 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
             if was_gone
             else make_phrase("{member} will become eligible to vote.", member=member_id),
             ASSOCIATE: make_phrase("{member} becomes a non-voting associate.", member=member_id),
-            DORMANT: make_phrase("{member} is now dormant after a long period of inactivity.", member=member_id),
+            DORMANT: make_phrase("{member} is now dormant and no longer counts toward quorums.", member=member_id),
             LEFT: make_phrase("{member} leaves the co-op.", member=member_id),
             EXPELLED: make_phrase("{member} is expelled.", member=member_id),
         }[entry.status]

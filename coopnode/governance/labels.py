@@ -201,6 +201,18 @@ def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> Propo
     return ProposalEffectSchema(kind=fields["kind"], text=describe_effect(fields)(get_name).translate())
 
 
+def _describe_payment(money: str, payee_id: bytes, purpose: str) -> Phrase:
+    """Describe a payment to a member, without a purpose that only repeats their name."""
+
+    def build_message(get_name: NameResolver) -> Message:
+        member = get_name(payee_id)
+        if member.casefold() == purpose.casefold():
+            return Message("pays {money} to {member}", money=money, member=member)
+        return Message("pays {money} to {member} ({purpose})", money=money, member=member, purpose=purpose)
+
+    return build_message
+
+
 def describe_effect(fields: Mapping[str, Any]) -> Phrase:
     """Return a translatable description of what a proposal does if it passes."""
     kind, member = fields["kind"], fields.get("member", b"")
@@ -238,9 +250,7 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "spend":
             money = format_minor(fields["amount_minor"], fields["currency"])
             if "payee" in fields:
-                return make_phrase(
-                    "pays {money} to {member} ({purpose})", money=money, member=fields["payee"], purpose=fields["to"]
-                )
+                return _describe_payment(money, fields["payee"], fields["to"])
             return make_phrase("spends {money} on {purpose}", money=money, purpose=fields["to"])
         case "admit":
             return make_phrase("admits {name}", name=get_applicant_name(fields["application"]))
@@ -329,10 +339,10 @@ def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
         else:
             # Ranked ballots have fractional weights, but all are whole in the first round.
             unit = RANKED_BALLOT_WEIGHT if kind == "first" else 1
-            ranked = sorted(zip(totals, options, strict=False), key=lambda item: -item[0])
+            ranked = sorted(_iter_counted_totals(count, options), key=lambda item: -item[0])
             listing = ", ".join(f"{option} {i18n.format_integer(votes // unit)}" for votes, option in ranked)
             labels = {"approvals": _("approvals"), "scores": _("points"), "first": _("first choices")}
-            parts.append(f"{labels.get(kind, kind)}: {listing}")
+            parts.append(f"{labels.get(kind, kind)}: {listing}" if listing else _("nobody is elected"))
     if count.abstain:
         parts.append(ngettext("{number} abstained", "{number} abstained", count.abstain))
     text = ", ".join(parts) or _("no ballots")
@@ -340,6 +350,18 @@ def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
         text += _("; selected: {names}", names=", ".join(options[item] for item in count.chosen))
     ties = (_format_tie(_serialize_tie(tie, options)) for tie in tally.ties)
     return join_clauses(text, *ties, *_iter_reasons_for_losing(tally.count, options))
+
+
+def _iter_counted_totals(count: CountResult, options: Sequence[str]) -> Iterator[tuple[int, str]]:
+    """Yield the first round's total and the name of each option that took part in it.
+
+    A ranked count skips the candidates who cannot be elected, so their total is zero even if ballots rank them first.
+    """
+    kind, _target, _chosen, totals = count.rounds[0]
+    last_kind, _unaccepted, electable, _votes = count.rounds[-1]
+    for option, entry in enumerate(zip(totals, options, strict=False)):
+        if kind != "first" or last_kind != SUPPORT_ROUND or option in electable:
+            yield entry
 
 
 def _iter_reasons_for_losing(count: CountResult, options: Sequence[str]) -> Iterator[str]:

@@ -89,6 +89,8 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         method = effects.MEDIAN if isinstance(request.effect, MedianEffect) else "approval" if options else "yes_no"
     if method not in (effects.MOTION, effects.MEDIAN):
         proposal_checks.check_options(method, request.options)
+    elif seats > 1 and not options:
+        raise InvalidInputError("A vote without options or candidates cannot fill {seats} seats.", seats=seats)
     window_ms = request.window_ms
     if request.closes and window_ms is not None:
         raise InvalidInputError("Enter either a voting period or a closing time, not both.")

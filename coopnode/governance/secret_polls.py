@@ -49,8 +49,8 @@ def serialize_secrecy(
     text = _("This vote is secret. The tellers make its key together, and their nodes decrypt only the totals.")
     if secret.trustees:
         text = _(
-            "This vote is secret. It takes {threshold} of its {count} trustees to decrypt, and their nodes decrypt "
-            "only the totals: {names}.",
+            "This vote is secret. It takes {threshold} of its {count} trustees ({names}) to decrypt, and their nodes "
+            "decrypt only the totals.",
             threshold=secret.threshold,
             count=len(secret.trustees),
             names=", ".join(_sort_names(secret.trustees, get_name)),

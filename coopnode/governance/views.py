@@ -329,7 +329,11 @@ class GovernanceView:
         decision = self._get_decision_class(proposal, None, self._state.outcomes.get(proposal.statement_id))
         if decision is None or proposal.statement_id in self._state.outcomes:
             return None
-        return labels.serialize_poll_rule(self._state.charter[decision], proposal.fields, len(self._state.active))
+        rule, fields = self._state.charter[decision], proposal.fields
+        if "closes_ms" in fields:
+            opens_ms = max(fields.get("opens_ms", 0), self._now_ms + rule.notice_ms)
+            fields = {**fields, "window_ms": max(fields["closes_ms"] - opens_ms, rule.window_ms)}
+        return labels.serialize_poll_rule(rule, fields, len(self._state.active))
 
     def _list_warnings(self, proposal: SignedStatement, rule: VotingRuleSchema | None) -> tuple[str, ...]:
         ended_ids = self._withdrawn_ids.union(self._state.outcomes)

@@ -22,6 +22,7 @@ from coopnode.cli.commands.vote_output import (
 from coopnode.cli.commands.vote_procedure import VOTE_COMMANDS
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
 from coopnode.governance.rpc_schemas import (
     CastBallot,
     CommentOnProposal,
@@ -263,6 +264,11 @@ def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_
     directory = directory or Path(f"vote-{proposal[:SHORT_ID_LENGTH]}")
     directory.mkdir(parents=True, exist_ok=True)
     path = directory / result.file_name
+    if any(other != path for other in directory.glob("*.bel")):
+        raise InvalidInputError(
+            "{directory} holds another vote's archive, and Belenios needs a directory for each. Choose another --dir.",
+            directory=str(directory),
+        )
     path.write_bytes(result.archive)
     if as_json:
         output.print_json({"path": str(path), "fingerprint": result.fingerprint})

@@ -29,8 +29,10 @@ def _print_update(result: ProposalView, action: str, *, as_json: bool) -> None:
         output.print_json(result)
         return
     output.print_line(f"Submitted your {action} for '{result.title}'. The co-op usually records it within seconds.")
-    output.print_line(describe_stage(result))
-    print_procedure(result)
+    # Only amendments show before they are recorded. Otherwise the proposal would appear to contradict the line above.
+    if action in ("amendment", "endorsement"):
+        output.print_line(describe_stage(result))
+        print_procedure(result)
 
 
 @click.command()

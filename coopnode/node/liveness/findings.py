@@ -107,7 +107,7 @@ def describe_rule(reconvene: ReconveneProgress) -> Message:
 def _describe_risk(tellers: TellerAvailability, reconvene: ReconveneProgress) -> LivenessFinding:
     if not tellers.missing:
         text = Message("All {total} tellers must sign, so losing one would stop decisions.", total=tellers.total)
-        advice = Message("With four voting members, one can be offline.")
+        advice = Message("Once four voting members run their nodes, one can be offline.")
         return LivenessFinding("no_spare_teller", "note", text, advice)
     names = _join_names(tellers.missing)
     if tellers.spare == 0:
@@ -130,7 +130,7 @@ def _describe_risk(tellers: TellerAvailability, reconvene: ReconveneProgress) ->
 def describe_calls(reconvene: ReconveneProgress) -> LivenessFinding:
     """Describe the calls to reconvene. There must be at least one."""
     text = Message(
-        "Calls to reconvene without unresponsive tellers: {count} of the {required} required ({names}).",
+        "Calls to reconvene: {count} of the {required} required ({names}).",
         count=len(reconvene.callers),
         required=reconvene.required_calls,
         names=_join_names(reconvene.callers),

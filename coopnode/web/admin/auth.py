@@ -132,7 +132,7 @@ def get_flash_message(key: str) -> str:
         "group_buy_created": _("Published to all members."),
         "removed": _("Product deleted."),
         "seconded": _("You seconded the proposal."),
-        "reconvene_called": _("Published to all members."),
+        "reconvene_called": _("You have called to reconvene. Keep your node running."),
         "awaiting_block": _("Submitted. The co-op usually records it within seconds."),
         "commented": _("Published to all members."),
         "proposed": _("Proposal submitted. It is now visible to the other members."),

@@ -247,6 +247,7 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
         (("--rule", "expulsion"), "--rule requires at least one of"),
         (("--admit", "Zorro"), "coop applications"),
         (("--closes", "soon"), "use 20s"),
+        (("--seats", "2"), "without options or candidates"),
         (("--option", "Tree", "--method", "star", "--seats", "2"), "seats"),
     ],
 )

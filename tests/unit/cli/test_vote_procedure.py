@@ -12,6 +12,8 @@ from tests.support.members import InMemoryCoop
 from tests.support.voting import advance_time, assert_quiescent, get_coop_state
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
 from tests.unit.governance.test_elections import publish_names
+from tests.unit.web.api.test_governance import serve_member
+from tests.unit.web.shop.test_catalog import parse_page
 
 NAMES = ("anna", "bert", "carl", "dora", "emil")
 Members = list[NetworkCliRunner]
@@ -47,6 +49,13 @@ def test_proposer_withdraws_until_voting_opens(net: InMemoryCoop, members: Membe
     assert "Withdrawn by the proposer" in bert.run_ok("vote", "show", poll)
     assert "has been withdrawn" in bert.run_failing("vote", "cast", poll, "yes")
     assert "'Van' is withdrawn by anna." in bert.run_ok("minutes")
+
+
+async def test_list_of_votes_shows_withdrawn_proposal(net: InMemoryCoop, members: Members) -> None:
+    anna, *_ = members
+    anna.run_ok("vote", "withdraw", propose(anna, "Van", "--opens", "1m"))
+    async with serve_member(net) as node:
+        assert "Withdrawn" in parse_page(await node.get("/votes")).text
 
 
 def test_proposal_withdrawn_before_it_is_seconded_never_opens(net: InMemoryCoop, members: Members) -> None:
@@ -99,6 +108,7 @@ def test_vote_runs_between_dates(net: InMemoryCoop, members: Members) -> None:
     assert "Voting cannot open on" in anna.run_failing(*command, "--opens", distant)
     assert "requires at least 1 second to vote" in anna.run_failing(*command, "--opens", closes, "--closes", opens)
     poll = anna.run_json("vote", "propose", "Mondays", "--opens", opens, "--closes", f"{closes} Asia/Tokyo")
+    assert "1 day to vote" in poll["rule"]["text"]
     assert (
         bert.run_json("vote", "show", poll["id"])["opens_ms"]
         == datetime.fromisoformat(f"{opens}+09:00").timestamp() * 1_000
@@ -123,6 +133,7 @@ def test_candidate_with_one_for_and_four_against_is_not_elected(net: InMemoryCoo
         result = anna.run_json("vote", "show", poll)
         assert result["state"] == "rejected"
         assert "anna lacks support: 1 for, 4 against" in result["tally"]["text"]
+        assert "anna 0" not in result["tally"]["text"]
     assert get_coop_state(net).offices == {}
 
 
@@ -139,7 +150,7 @@ def test_nomination_acceptance_and_resignation(net: InMemoryCoop, members: Membe
     wait(net, 60)
     assert "bert > dora > carl" in anna.run_ok("vote", "cast", poll, "bert > dora > carl")
     assert "carl, and against the others" in emil.run_ok("vote", "cast", poll, "bert > carl > no")
-    carl.run_ok("vote", "accept", poll)
+    assert "has not accepted" not in carl.run_ok("vote", "accept", poll)
     wait(net, 7)
     tally = bert.run_json("vote", "show", poll)["tally"]
     assert tally["chosen"] == ["carl"]

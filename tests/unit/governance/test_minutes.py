@@ -158,7 +158,7 @@ def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:
     cast_ballots(four_members, poll, anna=[1, 0], bert=[1, 0], carl=[0, 1], dora="abstain")
     advance_time(four_members)
     texts = get_entry_texts(read_minutes(four_members)[-1:])
-    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, carl 0, 1 abstained; selected: bert, anna; ")
+    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, 1 abstained; selected: bert, anna; ")
     assert "carl lacks support: 0 for, 0 against. " in texts[0]
     assert {"anna takes office: board, until then.", "bert takes office: board, until then."} <= set(texts)
     advance_time(four_members, 20)

@@ -45,6 +45,8 @@ async def test_secret_fee_vote_from_commands_and_pages(
     assert f"coopnode vote export {poll[:8]}" in bert.run_ok("vote", "show", poll)
     assert "belenios-tool election verify" in bert.run_ok("vote", "export", poll, "--dir", str(tmp_path / "export"))
     (exported,) = (tmp_path / "export").glob("*.bel")
+    (tmp_path / "other.bel").touch()
+    assert "another vote's archive" in bert.run_failing("vote", "export", poll, "--dir", str(tmp_path))
 
     net.offline.add("emil")
     waiting = anna.run_ok("vote", "propose", "Shall we?", "--secret").splitlines()[-1]
