@@ -38,7 +38,8 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
     bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
     output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
-    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot may not count: too few tellers")
+    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nAll members, including those who join later")
+    assert "\nYour ballot may not count: too few tellers" in output
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
     details = dora.run_ok("vote", "show", poll)
