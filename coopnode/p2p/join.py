@@ -217,7 +217,11 @@ def _decode_invitation(text: str) -> InvitationCode:
 def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
     parsed_invitation, membership = _decode_invitation(text), context.membership
     if membership is not None and (context.is_member or membership.coop_id != parsed_invitation.coop_id):
-        raise NodeError("This node already belongs to the co-op '{name}'.", name=membership.roster.name)
+        raise NodeError(
+            "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop successor "
+            "join`.",
+            name=membership.roster.name,
+        )
     return parsed_invitation
 
 
