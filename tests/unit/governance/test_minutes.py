@@ -79,7 +79,7 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
     opened, counted = read_minutes(four_members)[-2:]
     assert get_entry_texts([opened, counted]) == [
         "Poll opened: 'Open on Mondays?', proposed by anna; if passed, it sets the fee on members' sales to "
-        "0.8 %. 4 eligible to vote, from then to then.",
+        "0.8 %. 4 eligible to vote, from 15 Jan 2027, 08:00 UTC to 15 Jan 2027, 08:00 UTC.",
         "'Open on Mondays?': 2 yes, 1 no. 3 of 4 voted; quorum of 1 reached. Passed.",
         "Took effect: 'Open on Mondays?'.",
         "The fee on members' sales: 0.8 %, previously 0 %.",

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from coopnode.core import keystore
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.p2p.items import ItemKind
@@ -26,11 +28,13 @@ async def test_stranger_is_not_synced_with_and_cannot_push(tmp_path: Path) -> No
             assert (peer.closed, anna.get_rejections()) == (None, {})
 
 
-async def test_member_that_leaves_loses_its_open_connection(tmp_path: Path) -> None:
+async def test_member_that_leaves_loses_its_open_connection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         broadcaster = anna.node.gossiper.broadcaster
         await wait_until(lambda: any(connection in broadcaster for connection in anna.get_open_connections()))
+        # If bert announces the block before anna has processed it, only this timeout closes the connection.
+        monkeypatch.setattr("coopnode.p2p.admission.ADMISSION_TIMEOUT_S", 5.0)
         await bert.run_operation(rpc(LeaveCoop))
         await wait_until(lambda: not bert.context.is_member, "for bert to learn of the block")
         await wait_until(lambda: not anna.get_open_connections(), "for the connection to close")

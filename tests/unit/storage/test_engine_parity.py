@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.i18n import Message
+from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Database, StorageError, Transaction, database, open_database
 from coopnode.storage.tables.messages import MAX_INT64
 from tests.support import postgres
@@ -105,7 +106,7 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
 
     try:
         result = store.write_unsynced(call)
-    except (StorageError, TypeError, ValueError, LookupError) as error:
+    except (StorageError, ProtocolError, TypeError, ValueError, LookupError) as error:
         return type(error)
     if name in ROW_ID_METHODS:
         return len(result) if isinstance(result, list) else None
