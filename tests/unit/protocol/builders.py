@@ -15,7 +15,7 @@ from itertools import count
 from typing import Any
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 from coopnode.protocol.catalog import chunks, head, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
@@ -38,8 +38,10 @@ from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement, TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
 from coopnode.protocol.p2p.session import LocalPeer, PeerSession, SessionEvent, SessionRole
 
-FAST_SETTINGS = settings(max_examples=60, deadline=None, derandomize=True, database=None)
-"""Hypothesis settings for all property tests: deterministic examples and no deadline."""
+FAST_SETTINGS = settings(
+    max_examples=60, deadline=None, derandomize=True, database=None, suppress_health_check=[HealthCheck.too_slow]
+)
+"""Hypothesis settings for all property tests: deterministic examples and no time limits."""
 
 
 @contextmanager

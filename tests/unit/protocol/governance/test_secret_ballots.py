@@ -292,3 +292,11 @@ def test_which_trustee_messages_are_kept() -> None:
     for reason, message in rejected:
         with raises_rejection(reason):
             trustees.check_message(message, run.coop.state)
+
+
+def test_quorum_of_tellers_waits_for_the_others_until_the_deadline() -> None:
+    run = SecretPollHarness()
+    late, *others = run.coop.state.tellers
+    assert run.step.build_action(run.make_messages(silent=(late,)), is_overdue=False) is None
+    run.coop.commit_block(run.make_action(silent=(late,)))
+    assert run.step.secret.trustees == tuple(others)

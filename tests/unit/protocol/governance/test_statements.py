@@ -323,3 +323,9 @@ def test_signing_validates_statement_like_reading() -> None:
         AUTHOR.sign_statement("rumour")
     with pytest.raises(InternalError):
         make_statement("contact", later=0.5)
+
+
+def test_blocks_are_salted_and_public_statements_are_not() -> None:
+    """Outsiders see the hash of a block's statement, and could otherwise test guesses of its actions."""
+    assert statements.is_salted("block")
+    assert not statements.is_salted("contact")

@@ -135,3 +135,10 @@ def test_commission_notice_must_use_its_order_thread() -> None:
             commissions.check_commission(
                 {**COMMISSION_NOTICE, name: 0.5}, commissions.derive_commission_thread_id(ORDER_ID)
             )
+
+
+def test_deposit_earns_no_commission() -> None:
+    juice = {"sku": "juice", "quantity": 2, "unit_price_minor": 500, "commission_bp": 1_000}
+    deposit = juice | {"unit_price_minor": 150, "deposit": True}
+    order = OrderState(b"buyer", b"seller", lines=(OrderLine(juice), OrderLine(deposit)))
+    assert commissions.calculate_commission_minor(order) == 100
