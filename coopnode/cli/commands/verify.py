@@ -278,7 +278,7 @@ def _describe_outcome(state_proof: VerifiedState, key: bytes, poll: str) -> Veri
     line, fields = state_proof.get_entry(key), {"kind": "outcome", "name": poll}
     if line is None:
         return VerifiedClaim(f"Vote {poll[:12]} does not exist or has not ended.", False, {**fields, "result": None})
-    _, result, slot, _, voters, eligible, _ = line
+    _, result, slot, _, voters, eligible, *_ = line
     text = f"Vote {poll[:12]} ended in block {slot:,}: {result.replace('_', ' ')}. {voters:,} of {eligible:,} voted."
     return VerifiedClaim(text, True, {**fields, "result": result, "voters": voters, "eligible": eligible})
 

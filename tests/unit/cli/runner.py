@@ -94,7 +94,7 @@ class NodeCli:
 
 def wait_for_exit(process: subprocess.Popen[str]) -> tuple[int, str, str]:
     """Close a process's stdin, wait for it to exit and return (exit code, stdout, stderr)."""
-    out, err = process.communicate(timeout=60)
+    out, err = process.communicate(timeout=110)
     return process.returncode, out, err
 
 

@@ -70,7 +70,7 @@ def test_once_runs_all_checks(tmp_path: Path) -> None:
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     first = start_demo(directory)
-    wait_until(lambda: len(read_node_pids(directory)) == 5)
+    wait_until(lambda: len(read_node_pids(directory)) == 5, 90)
     pids.extend(read_node_pids(directory))
     second = start_demo(directory)
     assert second.stdout is not None

@@ -469,7 +469,7 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
     net.sent.clear()
     for number in range(40):
         net.publish_listings("anna", {f"sku-{number}": "new"})
-    assert len({item.data for item in net.sent}) == 10
+    assert len({item.data for item in net.sent if item.kind is ItemKind.HEAD}) == 10
     assert len(bert.get_titles(anna)) == 10
     status, _ = anna.context.database.read(rpc(GetStatus), anna.context)
     assert status["publication"]["pending_records"] == 30

@@ -13,6 +13,8 @@ from tests.support.network import wait_until
 class QueueSocket:
     """A channel that buffers one outgoing message."""
 
+    handshake_hash = bytes(32)
+
     def __init__(self) -> None:
         self.incoming: asyncio.Queue[bytes | ChannelError] = asyncio.Queue()
         self.outgoing: asyncio.Queue[bytes] = asyncio.Queue(1)

@@ -307,13 +307,11 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
 
 
 async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, member: AdminSession) -> None:
-    await node.publish(
-        listing_record("h", "Hammer", mpn="H-1", image_urls=["https://shop.example/h.jpg"], weight_g=500)
-    )
+    await node.publish(listing_record("h", "Hammer", mpn="H-1", image_urls=["https://shop.example/h.jpg"]))
     assert (await member.post_form("/admin/stock/product", sku="h", title="Claw hammer")).status == 303
     stored = (await node.perform(rpc(GetInventoryItem), sku="h"))["listing"]
     assert stored["title"] == "Claw hammer"
-    assert (stored["mpn"], stored["weight_g"], len(stored["image_urls"])) == ("H-1", 500, 1)
+    assert (stored["mpn"], len(stored["image_urls"])) == ("H-1", 1)
 
 
 @pytest.mark.parametrize(

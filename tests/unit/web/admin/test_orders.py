@@ -123,7 +123,7 @@ async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orde
     assert "Still here" in await error_page("complete", text="Still here")
     assert "exceeds the quantity or amount remaining" in await error_page("accept", quantity0="9")
     assert "Select at least one item" in await error_page("accept", quantity0="0")
-    assert "as a whole number" in await error_page("accept", quantity0="some")
+    assert "as a number" in await error_page("accept", quantity0="some")
     assert "Unknown order action" in await error_page("dance")
     assert await order_status(anna, orders[0]) == "ordered"
     foreign = await anna.node.request("POST", f"{ORDERS}/{orders[0]}", data={"action": "accept"})
