@@ -95,7 +95,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/cli/output.py",
+        "coopnode/common/safe_text.py",
         (
             "    return REPLACEMENT if char in _BIDI_CONTROLS or unicodedata.category(char) in "
             "_UNSAFE_CATEGORIES else char",
@@ -492,7 +492,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/protocol/p2p/tunnel.py",
         (
-            "    signing.verify_object(signed, TUNNEL_DOMAIN, coop_id, listener.current.key)",
+            "    signing.verify_object(signed, domain, coop_id, listener.current.key)",
             "    pass",
             "unit/p2p/test_peer_client.py::test_attacker_in_the_middle_cannot_pass_on_the_proof",
         ),

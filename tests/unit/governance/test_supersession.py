@@ -15,8 +15,8 @@ LONG_MS = 10**9
 def decide(net: InMemoryCoop, choice: Any = "yes", *, seats: int = 0, **effect: Any) -> str:
     poll = open_poll(net, effect=effect, seats=seats, window_ms=2_000)
     cast_ballots(net, poll, anna=choice)
-    if get_coop_state(net).polls[bytes.fromhex(poll)].interested_id:  # One of two members cannot decide alone.
-        cast_ballots(net, poll, bert=choice)
+    if get_coop_state(net).polls[bytes.fromhex(poll)].interested_id:  # Such a decision needs two votes.
+        cast_ballots(net, poll, carl=choice)
     advance_time(net, 3)
     return poll
 
@@ -82,7 +82,7 @@ def test_offices(net: InMemoryCoop) -> None:
 
 
 def test_membership(net: InMemoryCoop) -> None:
-    net.create_coop("anna", "bert")
+    net.create_coop("anna", "bert", "carl")
     bert = net["bert"].member_id.hex()
     suspension = decide(net, kind="suspend", member=bert, for_ms=LONG_MS)
     shorter = decide(net, kind="suspend", member=bert, for_ms=60_000)

@@ -479,7 +479,7 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
     )
     net.clock.tick(1 / 60)
     net.run_checks("anna")
-    assert len({item.data for item in net.sent}) == 11
+    assert len({item.data for item in net.sent if item.kind is ItemKind.HEAD}) == 11
     assert len(bert.get_titles(anna)) == 40, "one head covers them all"
     status, _ = anna.context.database.read(rpc(GetStatus), anna.context)
     assert (status["publication"]["pending_records"], status["publication"]["reason"]) == (0, "")

@@ -256,15 +256,15 @@ def test_values_round_trip(store: Database) -> None:
     rows = [(text.encode() + b"\0\xff", text, "", number, 1 << 62) for number, text in enumerate(texts)]
 
     def insert_rows(tx: Transaction) -> None:
-        tx.connection.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", rows)
+        tx.connection.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, 0)", rows)
         tx.connection.execute(
-            "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", (b"", "a\0b", "", len(rows), True)
+            "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, 0)", (b"", "a\0b", "", len(rows), True)
         )
 
     store.write(insert_rows)
     select_all = "SELECT /* many */ * FROM stock_reservations WHERE quantity_milli >= ? ORDER BY quantity_milli"
     last = (b"", "a\ufffdb", "", len(rows), 1)
-    assert store.read(lambda tx: list(tx.connection.execute(select_all, (0,)))) == [*rows, last]
+    assert store.read(lambda tx: list(tx.connection.execute(select_all, (0,)))) == [(*row, 0) for row in (*rows, last)]
     select_sum = "SELECT sum(expires_at_ms), max(NULL) FROM stock_reservations WHERE quantity_milli < ?"
     assert store.read(lambda tx: tx.connection.execute(select_sum, (4,)).fetchone()) == (1 << 64, None)
     with pytest.raises(StorageError, match="out of range"):

@@ -123,11 +123,19 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
         macro: Any = templates._TEMPLATES.get_template("macros/governance.html").module
         now_ms = node.node.context.env.now_ms()
         poll = {"opens_ms": now_ms + 60_000, "closes_ms": now_ms + 5 * 3_600_000, "enact_ms": now_ms + 3 * 86_400_000}
-        poll["is_awaiting_key"] = False
         later = [{"id": "ab", "title": "Later"}]
         labels = {
             state: str(
-                macro.status({**poll, "state": state, "superseded_by": later if state == "superseded" else []}, now_ms)
+                macro.status(
+                    {
+                        **poll,
+                        "is_awaiting_key": False,
+                        "time_zone": None,
+                        "state": state,
+                        "superseded_by": later if state == "superseded" else [],
+                    },
+                    now_ms,
+                )
             )
             for state in (
                 "proposed",
