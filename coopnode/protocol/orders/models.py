@@ -15,7 +15,7 @@ from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
-from coopnode.protocol.orders.totals import BasketLine, OrderTotal, compute_total, is_deposit, list_quoted_lines
+from coopnode.protocol.orders.totals import OrderTotal, PricedItem, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 
 EventBody = Mapping[str, Any]
@@ -81,7 +81,7 @@ class OrderInvoice:
     total: OrderTotal
     """Its `lines` correspond to `lines`. Its rounding amount makes the order's documents add up to the order total."""
     body: EventBody
-    tax_basis: tuple[BasketLine, ...] = ()
+    tax_basis: tuple[PricedItem, ...] = ()
     """The order's `tax_basis` when it was issued."""
     prepaid_minor: int = 0
     """The amount already paid when it was issued."""
@@ -179,7 +179,7 @@ class OrderState:
         )
 
     @property
-    def tax_basis(self) -> tuple[BasketLine, ...]:
+    def tax_basis(self) -> tuple[PricedItem, ...]:
         """The goods over whose tax rates the shipping fee is split: all that are shipped, even if they come back.
 
         An invoice for the fee fixes the split, so that later cancellations cannot contradict it.

@@ -20,7 +20,7 @@ from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, round_half_up, round_to_places
 
 BP_SCALE = 10_000
-BasketLine = tuple[Mapping[str, Any], Quantity]
+PricedItem = tuple[Mapping[str, Any], Quantity]
 """A line of a quote, and the quantity of it to be priced."""
 
 
@@ -224,7 +224,7 @@ def is_deposit(line: Mapping[str, Any]) -> bool:
     return bool(line.get("deposit"))
 
 
-def list_quoted_lines(lines: Iterable[Mapping[str, Any]]) -> list[BasketLine]:
+def list_quoted_lines(lines: Iterable[Mapping[str, Any]]) -> list[PricedItem]:
     """Pair each line of a quote with its quoted quantity."""
     return [(line, decode_decimal(line["quantity"])) for line in lines]
 
@@ -236,11 +236,11 @@ def compute_line_amount(line: Mapping[str, Any], quantity: Quantity) -> int:
 
 
 def compute_total(
-    lines: Iterable[BasketLine],
+    lines: Iterable[PricedItem],
     shipping: Mapping[str, Any] | None = None,
     *,
     allowances: Sequence[OrderAllowance] = (),
-    basis: Sequence[BasketLine] | None = None,
+    basis: Sequence[PricedItem] | None = None,
 ) -> OrderTotal:
     """Price quantities of quote lines, with an optional shipping method of the quote.
 
@@ -305,7 +305,7 @@ class _TaxLedger:
         return tuple(subtotals), rounding_minor
 
 
-def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[BasketLine]) -> list[tuple[TaxRate, int]]:
+def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[PricedItem]) -> list[tuple[TaxRate, int]]:
     """Split a gross amount by the gross value of the goods under each rate, or a net amount by their net value."""
     if not amount_minor:
         return []

@@ -28,7 +28,8 @@ def make_proposal(state: str = "open", **overrides: Any) -> ProposalSchema:
         "hidden": False,
         "is_final": False,
         "superseded_by": (),
-        **dict.fromkeys(("enact_ms", "block", "tally")),
+        **dict.fromkeys(("is_public", "is_secret", "is_awaiting_key"), False),
+        **dict.fromkeys(("enact_ms", "block", "tally", "time_zone")),
         **overrides,
     }
     return ProposalSchema(**fields)

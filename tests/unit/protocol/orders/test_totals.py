@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.totals import (
-    BasketLine,
     OrderAllowance,
     OrderTotal,
+    PricedItem,
     TaxCategory,
     compute_total,
     list_quoted_lines,
@@ -107,7 +107,7 @@ def test_net_price_and_discount_of_a_gross_line() -> None:
 
 
 @pytest.mark.parametrize("lines", [[], [(make_line(100, 700), 0)]])
-def test_empty_order_totals_zero(lines: list[BasketLine]) -> None:
+def test_empty_order_totals_zero(lines: list[PricedItem]) -> None:
     total = compute_total(lines)
     assert (total.subtotals, total.total_minor) == ((), 0)
 
