@@ -20,7 +20,7 @@ def wait_for_proposal_state(shops: list[ShopProcess], poll: str, *states: str) -
 
 def open_proposal(shop: ShopProcess, shops: list[ShopProcess], **draft: Any) -> str:
     """Submit a proposal and wait until it is open on all nodes."""
-    poll: str = shop.rpc("vote.propose", **{"title": "Shall we?", "window_ms": 6_000, **draft})["id"]
+    poll: str = shop.rpc("vote.propose", **{"title": "Shall we?", "window_ms": 10_000, **draft})["id"]
     wait_for_proposal_state(shops, poll, "open")
     return poll
 
