@@ -247,7 +247,7 @@ LINE_COUNTERS = ("ordered", "accepted", "canceled", "fulfilled", "received", "re
 # Totals
 
 
-Basket = list[tuple[dict[str, Any], Any]]
+PricedItems = list[tuple[dict[str, Any], Any]]
 Tax = tuple[str, Fraction]
 
 
@@ -262,7 +262,7 @@ def line_amount(line: dict[str, Any], quantity: Any) -> int:
     return round_half_up(Fraction(line["unit_price_minor"]) * Fraction(quantity) / line.get("base_quantity", 1))
 
 
-def split_pro_rata(amount: int, is_gross: bool, basis: Basket) -> list[tuple[Tax, int]]:
+def split_pro_rata(amount: int, is_gross: bool, basis: PricedItems) -> list[tuple[Tax, int]]:
     values: dict[Tax, int] = {}
     for line, quantity in basis:
         if quantity and not line.get("deposit"):
@@ -277,7 +277,7 @@ def split_pro_rata(amount: int, is_gross: bool, basis: Basket) -> list[tuple[Tax
 
 
 def compute_totals(
-    lines: Basket, shipping_method: dict[str, Any] | None, basis: Basket | None = None
+    lines: PricedItems, shipping_method: dict[str, Any] | None, basis: PricedItems | None = None
 ) -> list[list[Any]]:
     """Return one [category, rate, net, tax, rounding] row per tax category and rate."""
     amounts = [
@@ -336,7 +336,7 @@ def is_fee_invoiced(order: Order) -> bool:
     return bool(sum(item["fee"] if item["of"] is None else -item["fee"] for item in order["invoices"]))
 
 
-def tax_basis(order: Order) -> Basket:
+def tax_basis(order: Order) -> PricedItems:
     if is_fee_invoiced(order):
         return list([item for item in order["invoices"] if item["fee"] and item["of"] is None][-1]["basis"])
     return [
