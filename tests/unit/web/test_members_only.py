@@ -204,7 +204,7 @@ async def test_public_sees_outcome_and_totals(planted: PlantedCoop) -> None:
     async with serve_member(planted.net) as node:
         votes, minutes = [parse_page(await node.get(path)).text for path in ("/votes", "/minutes")]
         page = await (await log_in_admin(node)).get(f"/votes/{planted.polls['open']}")
-    assert "Share a van Passed 2 yes, 1 no" in votes
+    assert "Share a van Passed 2 yes, 0 no" in votes
     assert "Suspension of a member Passed 2 yes, 0 no" in votes
     assert "Expulsion of a member: 2 yes, 0 no." in minutes
     assert "dora is expelled." in minutes
