@@ -133,20 +133,27 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         seller.rpc("order.submit_action", order=order["id"], action="complete")
     year = datetime.now(UTC) + timedelta(days=365)
     treasurer.rpc("treasury.record", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
-    for shop in (mill, dairy, buyer):  # A node publishes its totals at startup, but later checks only once a minute.
+    wait_until(
+        lambda: all(
+            shop.query_count("SELECT count(*) FROM treasury_sales WHERE is_sold = 0") for shop in (corner, buyer)
+        ),
+        "the buyers' nodes to record their purchases",
+    )
+    traders = [mill, dairy, corner, buyer]
+    for shop in traders:  # A node publishes its totals at startup, but later checks only once a minute.
         shop.kill()
-    start_all([mill, dairy, buyer])
+    start_all(traders)
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),
         "all nodes to have the sales of both sellers",
     )
     wait_until(lambda: all(map(has_refunds, shops)), "all nodes to have the contribution and the buyer's totals")
+    wait_until(lambda: not any(get_treasury(shop)[1] for shop in shops), "both sides of each trade to be reported")
     wait_until(
         lambda: all(get_treasury(shop) == get_treasury(treasurer) for shop in shops), "all treasury reports to match"
     )
-    ((euros,), discrepancies) = get_treasury(mill)
-    assert not discrepancies
+    ((euros,), _) = get_treasury(mill)
     members = {row["member_name"]: row for row in euros["members"]}
     assert members["mill"]["fee_outstanding"]["minor"] == 100
     assert members["buyer"]["bought"]["minor"] == members["mill"]["sold"]["minor"] == 10_000
