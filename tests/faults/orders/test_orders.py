@@ -59,8 +59,8 @@ def market() -> Iterator[SimulatedMarket]:
 
 
 def compete_for_last_item(market: SimulatedMarket) -> None:
-    for buyer in ("anna", "bert"):
-        market.buy(buyer, "anna", "last", 2, agrees=True, is_guest=buyer == "anna")
+    for _ in range(2):  # as a member, because the limit for guests would stop the order first
+        market.buy("bert", "anna", "last", 2, agrees=True, is_guest=False)
     market.settle()
 
 
@@ -94,11 +94,11 @@ def test_lost_order_is_recovered_by_resend(market: SimulatedMarket) -> None:
     assert market.count_sold()["anna", "some"] == 1
 
 
-def restore_with_equal_backlog() -> None:
+def restore_with_equal_backlog(monkeypatch: pytest.MonkeyPatch) -> None:
     """Restore anna from a backup taken just before she acknowledged a quote request.
 
-    Dora is restored twice in the meantime. Anna then receives as many new items from bert, her first peer, as she lost,
-    so counting items cannot reveal the rollback.
+    Anna then stores at least as many new items as she lost before a peer presents its cursor, so counting items cannot
+    reveal the rollback.
     """
     state = OrderFaultMachine()
     state.create_market(number=4)
@@ -109,15 +109,21 @@ def restore_with_equal_backlog() -> None:
     state.restore(shop=3)
     state.restore(shop=3)
     state.deliver(lost="", shop=1)
+    start = state.market.net.start
+
+    def start_with_new_items(name: str) -> None:
+        start(name).context.write(lambda tx: tx.gossip_items.skip_seqs(100))
+
+    monkeypatch.setattr(state.market.net, "start", start_with_new_items)
     state.restore(shop=0)
     state.teardown()
 
 
-def test_rollback_is_detected_despite_equal_backlog() -> None:
-    restore_with_equal_backlog()
+def test_rollback_is_detected_despite_equal_backlog(monkeypatch: pytest.MonkeyPatch) -> None:
+    restore_with_equal_backlog(monkeypatch)
 
 
 def test_rollback_goes_undetected_without_sequence_gaps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(restore_detection, "add_sequence_gap", lambda *_: None)
     with pytest.raises(MarketInvariantError, match="differently"):
-        restore_with_equal_backlog()
+        restore_with_equal_backlog(monkeypatch)
