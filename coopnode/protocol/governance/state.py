@@ -82,7 +82,7 @@ class MemberEntry:
         return self.status == ACTIVE and not self.suspended_until_ms
 
     def without_readiness(self, slot: int, status: str | None = None) -> MemberEntry:
-        """Return the entry of a member who has to become ready anew from `slot` on, optionally with a new status."""
+        """Return the entry of a member who has to become ready again from `slot` on, optionally with a new status."""
         return replace(self, status=status or self.status, since_slot=slot, ready_ms=None)
 
     @property
