@@ -58,8 +58,8 @@ def test_of_two_decisions_in_one_block_the_one_that_set_the_value_stands(net: In
 
 
 def test_offices(net: InMemoryCoop) -> None:
-    net.create_coop("anna", "bert")
-    anna, bert = (member.member_id.hex() for member in net.members.values())
+    net.create_coop("anna", "bert", "carl")
+    anna, bert = (net[name].member_id.hex() for name in ("anna", "bert"))
 
     def elect(office: str, *members: str, term_ms: int = LONG_MS) -> str:
         effect = {"kind": "elect", "office": office, "candidates": list(members), "term_ms": term_ms}
