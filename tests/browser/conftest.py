@@ -6,9 +6,11 @@ import shutil
 from collections.abc import AsyncIterator
 
 import pytest
-from playwright.async_api import Browser, Page, async_playwright
+from playwright.async_api import Browser, Page, async_playwright, expect
 
-CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
+CHROMIUM_NAMES = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
+"""In order of preference. The headless shell has the same engine and needs a third less CPU time."""
+CHROMIUM = next(filter(None, map(shutil.which, CHROMIUM_NAMES)), None)
 OFFLINE_FLAGS = (
     "--disable-gpu",
     "--disable-quic",
@@ -21,11 +23,13 @@ OFFLINE_FLAGS = (
 INSECURE_HOST = "shop.test"
 """A host name that resolves to this machine but, unlike localhost, is not a secure context."""
 
+expect.set_options(timeout=30_000)  # The default of 5 s is too short for a busy machine.
+
 
 @pytest.fixture
 async def browser() -> AsyncIterator[Browser]:
     if CHROMIUM is None:
-        pytest.skip("these tests need a browser: install Chromium (Debian: apt install chromium)")
+        pytest.skip("these tests need a browser: install Chromium (Debian: apt install chromium-headless-shell)")
     async with async_playwright() as playwright:
         arguments = [*OFFLINE_FLAGS, f"--host-resolver-rules=MAP {INSECURE_HOST} 127.0.0.1"]
         chromium = await playwright.chromium.launch(executable_path=CHROMIUM, args=arguments)
@@ -35,7 +39,4 @@ async def browser() -> AsyncIterator[Browser]:
 
 @pytest.fixture
 async def page(browser: Browser) -> Page:
-    """A blank page with a 15 s default timeout."""
-    tab = await browser.new_page(viewport={"width": 900, "height": 1000})
-    tab.set_default_timeout(15_000)
-    return tab
+    return await browser.new_page(viewport={"width": 900, "height": 1000})

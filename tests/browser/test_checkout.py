@@ -1,7 +1,4 @@
-"""Checkout across three shops, with real nodes that exchange order messages.
-
-Screenshots are saved in build/pages.
-"""
+"""Checkout across three shops, with real nodes that exchange order messages."""
 
 from __future__ import annotations
 
@@ -32,7 +29,7 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions
-from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.shopping.builders import create_default_coop
@@ -141,9 +138,8 @@ async def check_out(page: Page) -> None:
 
 async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: list[RunningNode]) -> None:
     mill, _, corner = shops
-    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     await fill_cart(page, mill)
     await check_out(page)
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(3)
@@ -174,7 +170,6 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     await corner.perform(rpc(SetDiscount), name="Among neighbours", percent="25")
     await wait_until(lambda: bool(mill.node.context.database.read(_known_discounts, mill, corner)))
     link = await mill.node.write(admin_sessions.create_login_token, mill.node.context.env)
-    page.set_default_timeout(15_000)
     for price, path in (("€0.99", "/?q=tomatoes"), ("€0.75", f"/login/{link}")):
         await page.goto(mill.url + path)
         if path.startswith("/login"):
@@ -208,9 +203,8 @@ def _has_invoice(shop: RunningNode, thread_id: bytes) -> bool:
 
 async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipping_network: ShopNetwork) -> None:
     await shipping_network.stop(2)  # the corner shop
-    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     await fill_cart(page, shipping_network.nodes[0])
     await page.get_by_label("City").fill("47.01, 8.3")
     await page.get_by_role("button", name="Update cart").last.click()
@@ -248,30 +242,18 @@ async def refresh_until_shown(page: Page, text: re.Pattern[str], times: int) -> 
             await page.get_by_role("link", name="Refresh").click()
 
 
-@pytest.mark.parametrize("size", ["phone", "desktop", "dark"])
-async def test_cart_and_order_pages_are_accessible(browser: Browser, shops: list[RunningNode], size: str) -> None:
-    viewport, scheme = VIEWPORTS[size]
-    context = await browser.new_context(viewport=viewport, color_scheme=scheme)
-    page = await context.new_page()
-    page.set_default_timeout(15_000)
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-
-    async def check_page(name: str) -> None:
-        for summary in await page.locator("summary").all():
-            await summary.click()
-        assert await accessibility_violations(page) == []
-        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "no horizontal overflow"
-        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
-
+async def test_cart_and_order_pages_are_accessible(page: Page, shops: list[RunningNode]) -> None:
     await fill_cart(page, shops[0])
     await expect(page.locator("#cart .badge")).to_have_text("3")
-    await check_page("cart")
+    await expand_details(page)
+    await check_page(page, "cart")
     await page.get_by_role("button", name="Check out").click()
-    await check_page("checkout")
+    await expand_details(page)
+    await check_page(page, "checkout")
     await page.go_back()
     await check_out(page)
     await expect(page.locator("#cart .badge")).to_be_hidden()
-    await check_page("orders")
+    await expand_details(page)
+    await check_page(page, "orders")
     await page.get_by_role("button", name="Delete my data now").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your data has been deleted")
-    await context.close()

@@ -1,7 +1,4 @@
-"""Goal rooms on a phone, from opening a goal to closing it.
-
-Screenshots are saved in build/pages.
-"""
+"""Goal rooms on a phone, from opening a goal to closing it."""
 
 from __future__ import annotations
 
@@ -12,7 +9,7 @@ import pytest
 from playwright.async_api import Browser, ConsoleMessage, Page, expect
 
 from coopnode.web.middleware import admin_sessions
-from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
@@ -31,20 +28,11 @@ async def log_in(page: Page, shop: RunningNode) -> None:
     await page.get_by_role("button", name="Log in on this browser").click()
 
 
-async def check_page(page: Page, name: str) -> None:
-    """Save a screenshot, then check for horizontal overflow and accessibility violations."""
-    await page.screenshot(path=SCREENSHOT_DIR / f"{name}.png", full_page=True)
-    assert not await page.evaluate("document.documentElement.scrollWidth > innerWidth"), f"{name} is too wide"
-    assert not await accessibility_violations(page), name
-
-
 async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_coop: RoomEnvironment) -> None:
     room = room_coop.open_room("solar", "bakery", "heat", goal=GOAL)
     room_coop.perform("heat", room, "agree")
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    context = await browser.new_context(viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     errors: list[str] = []
     page.on("pageerror", lambda error: errors.append(str(error)))
 
@@ -57,7 +45,7 @@ async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_co
         await log_in(page, shop)
         await page.get_by_role("link", name="Approve the goal").click()
         await expect(page.get_by_role("heading", level=1)).to_have_text("Energy")
-        await check_page(page, "goal-to-sign-phone")
+        await check_page(page, "goal-to-sign")
         await page.get_by_role("button", name="Approve").click()
         await expect(page.get_by_text("Approved by solar")).to_be_visible()
         await page.get_by_text("Add scenario", exact=True).click()
@@ -72,16 +60,14 @@ async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_co
         await page.locator("#save_task").get_by_role("button", name="Save").click()
         await page.get_by_role("button", name="Mark as done Measure the roof").click()
         await expect(page.get_by_text("1 closed task")).to_be_visible()
-        await check_page(page, "goal-planned-phone")
+        await check_page(page, "goal-planned")
     await context.close()
     assert not errors
 
 
 async def test_guest_opens_and_closes_a_goal(browser: Browser, room_coop: RoomEnvironment) -> None:
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    context = await browser.new_context(viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     async with serve_member(room_coop.net, "bakery") as shop:
         await page.goto(shop.url)
         await page.get_by_role("link", name="start with your goal").click()
@@ -91,20 +77,20 @@ async def test_guest_opens_and_closes_a_goal(browser: Browser, room_coop: RoomEn
         await page.get_by_label("What do you want to achieve?").fill("20 degrees in winter for half the money")
         await page.get_by_label("solar").check()
         await page.get_by_label("Your name").fill("Gil")
-        await check_page(page, "goal-begin-phone")
+        await check_page(page, "goal-begin")
         await page.get_by_role("button", name="Send request").click()
         await expect(page.get_by_text("Bookmark this page", exact=True)).to_be_visible()
-        await check_page(page, "goal-guest-phone")
+        await check_page(page, "goal-guest")
         await page.get_by_text("Record the outcome", exact=True).click()
         await page.get_by_label("Partly").check()
         await page.get_by_label("Explain the outcome").fill("Winter was mild.")
         await page.get_by_role("button", name="Close goal").click()
         await expect(page.get_by_text("Goal partly achieved")).to_be_visible()
-        await check_page(page, "goal-closed-phone")
+        await check_page(page, "goal-closed")
     await context.close()
 
 
-async def test_full_room_is_accessible_on_every_screen(browser: Browser, room_coop: RoomEnvironment) -> None:
+async def test_full_room_is_accessible_on_every_screen(page: Page, room_coop: RoomEnvironment) -> None:
     room = room_coop.open_room("bakery", "solar", "heat", goal=GOAL)
     for name in ("solar", "heat"):
         room_coop.perform(name, room, "agree")
@@ -139,17 +125,9 @@ async def test_full_room_is_accessible_on_every_screen(browser: Browser, room_co
     room_coop.perform("solar", room, "comment", {"text": "We come on Monday at eight."})
     room_coop.perform("bakery", room, "comment", {"text": "Good. Coffee will be ready."})
     room_coop.perform("heat", room, "propose", {**GOAL, "goal": "Save two thirds", "reason": "The pump does more"})
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
     async with serve_member(room_coop.net, "bakery") as shop:
-        for size in ("phone", "dark"):
-            viewport, scheme = VIEWPORTS[size]
-            context = await browser.new_context(viewport=viewport, color_scheme=scheme)
-            page = await context.new_page()
-            await log_in(page, shop)
-            for name, path in (("rooms", ""), ("room", f"/{room}")):
-                await page.goto(f"{shop.url}/admin/rooms{path}")
-                await check_page(page, f"{name}-{size}")
-            if size == "phone":
-                await page.evaluate("document.querySelectorAll('details').forEach((one) => (one.open = true))")
-                await check_page(page, "room-open-phone")
-            await context.close()
+        await log_in(page, shop)
+        for name, path in (("rooms", ""), ("room", f"/{room}")):
+            await page.goto(f"{shop.url}/admin/rooms{path}")
+            await expand_details(page)
+            await check_page(page, name)

@@ -1,7 +1,4 @@
-"""Order fulfillment in the admin pages, on a phone and without JavaScript.
-
-Screenshots are saved in build/pages.
-"""
+"""Order fulfillment in the admin pages, on a phone and without JavaScript."""
 
 from __future__ import annotations
 
@@ -12,7 +9,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.web.middleware import admin_sessions
-from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.browser.page_checks import PHONE, check_layout, check_page
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.api.test_governance import serve_member
@@ -34,15 +31,13 @@ async def log_in(page: Page, shop: RunningNode) -> None:
 
 async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: OrderEnvironment) -> None:
     market.buy()
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     async with serve_member(market.net) as shop:
         await log_in(page, shop)
         await page.get_by_role("link", name="Accept order").click()
         await page.get_by_label("Salt").fill("1")
-        await page.screenshot(path=SCREENSHOT_DIR / "selling-new-phone.png", full_page=True)
+        await check_layout(page, "selling-new-phone")
         await page.get_by_role("button", name="Accept order", exact=True).click()
         await expect(page.get_by_role("heading", level=1)).to_have_text("Order 2027-00001")
         await page.get_by_label("Carrier").first.fill("Cargo bike")
@@ -64,6 +59,6 @@ async def test_order_admin_pages_are_accessible(page: Page, market: OrderEnviron
     market.send_event("anna", market.buy(("flour", 2)), "accept")
     async with serve_member(market.net) as shop:
         await log_in(page, shop)
-        for path in ("", f"/{order}", "/pick", "/replies"):
+        for name, path in (("list", ""), ("order", f"/{order}"), ("picking", "/pick-list"), ("replies", "/replies")):
             await page.goto(f"{shop.url}/admin/orders{path}")
-            assert not await accessibility_violations(page), path
+            await check_page(page, f"order-admin-{name}")

@@ -1,7 +1,4 @@
-"""End-to-end tests of the shop and admin pages, including accessibility.
-
-Screenshots of every page (phone, desktop and dark mode) are saved in build/pages.
-"""
+"""End-to-end tests of the shop and admin pages, including accessibility."""
 
 from __future__ import annotations
 
@@ -10,12 +7,11 @@ import re
 import time
 from collections.abc import AsyncIterator
 from datetime import datetime, timedelta
-from importlib import resources
 from pathlib import Path
 from typing import Any
 
 import pytest
-from playwright.async_api import Browser, Page, ViewportSize, expect
+from playwright.async_api import Browser, Page, expect
 
 from coopnode.common.i18n import LANGUAGES
 from coopnode.governance.ballot_status import get_ballot_status
@@ -26,17 +22,12 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.sales.storefronts.rpc_schemas import SetStorefront
 from coopnode.web.middleware import admin_sessions
+from tests.browser.page_checks import PHONE, check_page
 from tests.support.rpc import rpc
 from tests.unit.web.admin import test_invoices
 from tests.unit.web.admin.test_admin_pages import wait_until_poll_opens
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
-SCREENSHOT_DIR = Path(__file__).resolve().parents[2] / "build" / "pages"
-VIEWPORTS: dict[str, tuple[ViewportSize, Any]] = {
-    "phone": ({"width": 390, "height": 844}, "light"),
-    "desktop": ({"width": 1200, "height": 900}, "light"),
-    "dark": ({"width": 1200, "height": 900}, "dark"),
-}
 MAX_PAGE_BYTES = 100_000
 """Maximum uncompressed size of a page with all its resources."""
 
@@ -137,7 +128,7 @@ async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNod
 
 
 async def test_search_filters_work_without_javascript(browser: Browser, shop: RunningNode) -> None:
-    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     await page.goto(f"{shop.url}/?q=cable")
     await page.get_by_text("Filter").click()
@@ -157,7 +148,6 @@ async def test_stock_change_is_visible_on_other_nodes(
 ) -> None:
     context = await browser.new_context(java_script_enabled=scripted)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     await log_in(page, shop)
     await page.get_by_role("link", name="products in your shop").click()
     await page.get_by_role("searchbox", name="Search your products").fill("lamp")
@@ -270,45 +260,18 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     }
 
 
-async def accessibility_violations(page: Page) -> list[str]:
-    """Return the axe-core violations of moderate or higher impact."""
-    axe = (resources.files("axe_playwright_python") / "axe.min.js").read_text("utf-8")
-    await page.evaluate(f"{axe}; 0")
-    results = await page.evaluate("axe.run({resultTypes: ['violations']})")
-    assert len(results["passes"]) > 10, "axe-core ran"
-    return [
-        f"{violation['id']}: {node['target']} {node.get('failureSummary', '')[:200]}"
-        for violation in results["violations"]
-        if violation["impact"] in ("serious", "critical", "moderate")
-        for node in violation["nodes"][:3]
-    ]
-
-
-@pytest.mark.parametrize("size", VIEWPORTS)
 @pytest.mark.timeout(600)
 async def test_every_page_is_small_accessible_and_self_contained(
-    browser: Browser, shop: RunningNode, peer_node: RunningNode, size: str, tmp_path: Path
+    page: Page, shop: RunningNode, peer_node: RunningNode, tmp_path: Path
 ) -> None:
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    problems: list[str] = []
-    viewport, scheme = VIEWPORTS[size]
-    context = await browser.new_context(viewport=viewport, color_scheme=scheme)
-    page = await context.new_page()
     await log_in(page, shop)
     await add_feed(shop, tmp_path / "stock.csv")
     for name, path in (await all_page_paths(shop)).items():
         await page.goto(shop.url + path)
-        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
         loaded = await page.evaluate(LOADED_RESOURCES_JS)
         assert all(url.startswith(shop.url) for url, _ in loaded), name
         assert 0 < sum(weight for _, weight in loaded) < MAX_PAGE_BYTES, name
-        if await page.evaluate("document.documentElement.scrollWidth > innerWidth"):
-            problems.append(f"{name}: wider than the screen")
-        if size == "desktop":
-            continue  # the phone covers the light scheme and dark mode covers this width
-        problems += [f"{name}: {violation}" for violation in await accessibility_violations(page)]
-    await context.close()
-    assert not problems, "\n".join(problems)
+        await check_page(page, name)
 
 
 @pytest.mark.parametrize(("scripted", "says"), [(True, r"\d\d:\d\d$"), (False, " UTC$")])

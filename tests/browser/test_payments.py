@@ -1,4 +1,4 @@
-"""A guest pays three shops in three ways, through real nodes. Screenshots are saved in build/pages."""
+"""A guest pays three shops in three ways, through real nodes."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.middleware import admin_sessions
+from tests.browser.page_checks import check_page
 from tests.browser.test_checkout import ShopNetwork, fill_cart
-from tests.browser.test_pages import SCREENSHOT_DIR, accessibility_violations
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.unit.shopping.builders import create_default_coop
@@ -47,16 +47,6 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     await shops.start(0, 1, 2)
     yield shops
     await shops.close()
-
-
-async def check_page(page: Page, name: str) -> None:
-    """Check a page's accessibility, and that it fits a phone."""
-    assert await accessibility_violations(page) == []
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    for width in (390, 1280):
-        await page.set_viewport_size({"width": width, "height": 900})
-        assert await page.evaluate("document.documentElement.scrollWidth") <= width
-        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{width}.png", full_page=True)
 
 
 async def wait_for_guest_orders(node: RunningNode, payment_statuses: list[str]) -> None:

@@ -1,4 +1,4 @@
-"""Meeting procedure in the browser, in a co-op of two running nodes. Screenshots are saved in build/pages."""
+"""Meeting procedure in the browser, in a co-op of two running nodes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from playwright.async_api import Page, expect
 from coopnode.governance.procedure.rpc_schemas import AmendProposal
 from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
 from coopnode.protocol.governance.state import CoopState
-from tests.browser.test_pages import SCREENSHOT_DIR, coop, log_in, peer_node, shop
+from tests.browser.page_checks import check_layout, check_page
+from tests.browser.test_pages import coop, log_in, peer_node, shop
 from tests.support.rpc import rpc
 from tests.unit.web.harness import RunningNode, wait_until
 
@@ -26,13 +27,9 @@ async def submit(page: Page, button: str) -> None:
         await page.get_by_role("button", name=button, exact=True).click()
 
 
-async def capture(page: Page, name: str) -> None:
-    """Reload the page, save it at two widths and check that it fits both."""
+async def reload_and_check(page: Page, name: str) -> None:
     await page.reload()
-    for width in (390, 1280):
-        await page.set_viewport_size({"width": width, "height": 900})
-        assert await page.evaluate("document.documentElement.scrollWidth") <= width
-        await page.screenshot(path=SCREENSHOT_DIR / f"procedure-{name}-{width}.png", full_page=True)
+    await check_page(page, f"procedure-{name}")
 
 
 async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
@@ -45,7 +42,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     await page.get_by_label("Voting opens").fill(f"{datetime.now(UTC).date() + timedelta(3)}T18:00")
     await submit(page, "Submit proposal")
     await expect(page.get_by_role("alert")).to_contain_text("has no time zone")
-    await page.screenshot(path=SCREENSHOT_DIR / "procedure-dates.png", full_page=True)
+    await check_layout(page, "procedure-dates")
     await page.get_by_label("Time zone").fill("Asia/Tokyo")
     await submit(page, "Submit proposal")
     await wait_until(lambda: bool(get_state(shop).polls and get_state(peer_node).polls))
@@ -56,7 +53,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
 
     await page.get_by_role("link", name="Move an amendment").click()
     await page.wait_for_url("**/amend")
-    await capture(page, "amendment-form")
+    await reload_and_check(page, "amendment-form")
     await page.get_by_label("Amount").fill("700")
     await submit(page, "Submit amendment")
     await wait_until(lambda: get_state(peer_node).polls[poll_id].revisions.version == 1)
@@ -65,7 +62,7 @@ async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNo
     await wait_until(
         lambda: bool(shop.node.context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"amendment")))
     )
-    await capture(page, "amendments")
+    await reload_and_check(page, "amendments")
     await expect(page.locator("ins").first).to_contain_text("700")
     await submit(page, "Support this amendment")
     await wait_until(lambda: bool(get_state(shop).polls[poll_id].revisions.base_id))
@@ -93,7 +90,7 @@ async def test_member_nominates_votes_against_and_gives_proxy(
     now = await peer_node.perform(rpc(CreateProposal), title="Board", effect=effect, closes="1h")
     await wait_until(lambda: len(get_state(shop).polls) == 2)
     await page.goto(f"{shop.url}/votes/{later['id']}")
-    await capture(page, "candidates")
+    await reload_and_check(page, "candidates")
     await page.get_by_label("Another candidate").select_option(label="Bert's Household")
     await submit(page, "Nominate")
     await submit(page, "Accept nomination")
@@ -107,12 +104,12 @@ async def test_member_nominates_votes_against_and_gives_proxy(
     await expect(page.get_by_role("button", name="Change vote")).to_be_visible()
     await expect(page.get_by_label("Vote against every candidate")).to_be_checked()
     assert (await shop.perform(rpc(GetProposal), proposal=now["id"]))["own_ballot"]["choice"] == [1]
-    await capture(page, "ballot")
+    await reload_and_check(page, "ballot")
 
     await page.goto(f"{shop.url}/votes")
     await page.get_by_role("link", name="Your proxy and offices").click()
     await page.wait_for_url("**/admin/proxy")
-    await capture(page, "proxy")
+    await reload_and_check(page, "proxy")
     await page.get_by_label("Member", exact=True).select_option(label="Bert's Household")
     await submit(page, "Give proxy")
     await wait_until(lambda: bool(get_state(shop).proxies))

@@ -1,7 +1,4 @@
-"""Posting and responding to requests (RFQs) without JavaScript.
-
-Screenshots are saved in build/pages.
-"""
+"""Posting and responding to requests (RFQs) without JavaScript."""
 
 from __future__ import annotations
 
@@ -12,8 +9,8 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.storage.tables.rfq_responses import RfqResponseRow
+from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
 from tests.browser.test_order_admin import log_in
-from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
@@ -26,10 +23,8 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
     )
     expert.run_operation(rpc(AddRfq), item="connecting tills", kind="offer")
     coop.sync()
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     async with running_node(coop.shops[0]) as shop:
         await log_in(page, shop)
         await page.goto(f"{shop.url}/rfqs")
@@ -41,14 +36,14 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
         await page.locator("summary", has_text="Respond rye").click()
         await page.get_by_label("Let's discuss your goal first").check()
         await page.get_by_label("Message").first.fill("What do you bake with it?")
-        await page.screenshot(path=SCREENSHOT_DIR / "rfqs-phone.png", full_page=True)
+        await check_layout(page, "rfqs-phone")
         await page.get_by_role("button", name="Send response").click()
         await expect(page.get_by_role("status")).to_have_text("Your response has been sent.")
         await store_response(shop, expert.context.member_id)
         await page.get_by_role("link", name="View responses").click()
         await expect(page.get_by_text("What do you bake with it?")).to_be_visible()
         await expect(page.get_by_role("button", name="Accept response Expert")).to_be_visible()
-        await page.screenshot(path=SCREENSHOT_DIR / "answers-phone.png", full_page=True)
+        await check_layout(page, "answers-phone")
     await context.close()
     coop.close()
 
@@ -62,12 +57,10 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
     async with running_node(coop.shops[0]) as shop:
         await log_in(page, shop)
         await page.goto(f"{shop.url}/admin/rfqs")
-        assert not await accessibility_violations(page)
+        await check_page(page, "admin-rfqs")
         await page.goto(f"{shop.url}/rfqs")
-        for summary in await page.locator("summary").all():
-            await summary.click()
-        assert not await accessibility_violations(page)
-        await page.screenshot(path=SCREENSHOT_DIR / "rfqs.png", full_page=True)
+        await expand_details(page)
+        await check_page(page, "rfqs")
     coop.close()
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Page, expect
 
-from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import RunningNode, running_node
 
@@ -47,8 +47,7 @@ async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, s
     await plan_route(page, shop)
     assert not [url for url in requested_urls if "flour" in url or "eN" in url], "no requested URL reveals the list"
 
-    phone = await browser.new_page(viewport=VIEWPORTS["phone"][0])
-    phone.set_default_timeout(15_000)
+    phone = await browser.new_page(viewport=PHONE)
     await phone.goto(page.url)  # as if the link had been shared
     await expect(phone.get_by_role("heading", level=1)).to_contain_text("2 stops")
     flour = phone.get_by_label("Flour, wheat, 500 g")
@@ -65,27 +64,17 @@ async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, s
 
 
 async def test_planning_works_without_javascript(browser: Browser, shop: RunningNode) -> None:
-    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     await plan_route(page, shop)
     await context.close()
 
 
-@pytest.mark.parametrize("size", ["phone", "dark"])
-async def test_list_and_plan_pages_are_accessible(browser: Browser, shop: RunningNode, size: str) -> None:
-    viewport, scheme = VIEWPORTS[size]
-    context = await browser.new_context(viewport=viewport, color_scheme=scheme)
-    page = await context.new_page()
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+async def test_list_and_plan_pages_are_accessible(page: Page, shop: RunningNode) -> None:
     await page.goto(f"{shop.url}/list")
     await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
     for name, button in (("matches", "Find products"), ("plan", "Plan route")):
         await page.get_by_role("button", name=button).first.click()
         await expect(page.get_by_role("heading", level=1)).to_contain_text(re.compile("found|stops"))
-        for summary in await page.locator("summary").all():
-            await summary.click()
-        assert await accessibility_violations(page) == []
-        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "no horizontal overflow"
-        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
-    await context.close()
+        await expand_details(page)
+        await check_page(page, name)

@@ -1,7 +1,4 @@
-"""A storefront from creation to commission, with three real nodes, two sellers and a guest.
-
-Screenshots are saved in build/pages.
-"""
+"""A storefront from creation to commission, with three real nodes, two sellers and a guest."""
 
 from __future__ import annotations
 
@@ -17,8 +14,8 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.web.middleware import admin_sessions
+from tests.browser.page_checks import PHONE, check_page
 from tests.browser.test_checkout import ShopNetwork
-from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
 from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import RunningNode
@@ -36,7 +33,6 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
 async def open_admin_page(context: BrowserContext, shop: RunningNode) -> Page:
     """Return a new page that is logged in to a node."""
     page = await context.new_page()
-    page.set_default_timeout(15_000)
     await page.goto(
         f"{shop.url}/login/{await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)}"
     )
@@ -56,7 +52,7 @@ async def reload_until_shown(page: Page, url: str, text: str) -> None:
 async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, network: ShopNetwork) -> None:
     mill, hardware, corner = network.nodes
     ids = [node.node.context.member_id.hex() for node in network.nodes]
-    context = await browser.new_context(viewport=VIEWPORTS["phone"][0], color_scheme=VIEWPORTS["phone"][1])
+    context = await browser.new_context(viewport=PHONE)
     curator, seller = await open_admin_page(context, corner), await open_admin_page(context, mill)
 
     # The hardware store licenses all members; the mill grants a license on request.
@@ -76,16 +72,13 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
         await expect(curator.get_by_text("Added to your storefront.")).to_be_visible()
 
     # A guest buys both products in one checkout.
-    guest = await (await browser.new_context(viewport=VIEWPORTS["phone"][0])).new_page()
-    guest.set_default_timeout(15_000)
+    guest = await (await browser.new_context(viewport=PHONE)).new_page()
     for title in ("Wheat flour, 1 kg", "Soft soap, 1 l"):
         await guest.goto(f"{corner.url}/shop/good-things")
         await guest.get_by_role("button", name=f"Add to cart {title}").click()
-    assert not await accessibility_violations(guest)
+    await check_page(guest, "storefront-added")
     await guest.goto(f"{corner.url}/shop/good-things")
-    assert not await accessibility_violations(guest)
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    await guest.screenshot(path=SCREENSHOT_DIR / "storefront-phone.png", full_page=True)
+    await check_page(guest, "storefront")
     await guest.goto(f"{corner.url}/cart/checkout")
     await guest.get_by_label("Name").fill("Gil Guest")
     await guest.get_by_role("button", name="Buy now").click()

@@ -61,7 +61,6 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     corner.stop()
 
     page = await browser.new_page()
-    page.set_default_timeout(20_000)
     await page.goto(f"{url}/?q=tomatoes")
     await page.get_by_role("link", name="Peeled tomatoes").click()
     await page.get_by_label("Quantity").fill("6")

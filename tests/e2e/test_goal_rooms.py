@@ -115,7 +115,6 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     wait_for_relays(shops, 3)
 
     page = await browser.new_page()
-    page.set_default_timeout(20_000)
     await page.goto(bakery.rpc("login")["urls"][0])
     await page.get_by_role("button", name="Log in on this browser").click()
     url = bakery.rpc("status")["runtime"]["url"]

@@ -110,7 +110,6 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         )
 
     page = await browser.new_page()
-    page.set_default_timeout(20_000)
     await buy_in_storefront(page, corner.rpc("status")["runtime"]["url"], "Flour", "Butter")
     wait_until(lambda: list_sales(mill) and list_sales(dairy), "the orders to reach their sellers")
     assert [row["commission"]["amount"]["minor"] for row in (*list_sales(mill), *list_sales(dairy))] == [1_000, 2_000]
