@@ -61,14 +61,14 @@ def get_commission_bp(
 
 
 def calculate_commission_minor(order: OrderState) -> int:
-    """Return the storefront's commission on the goods that the buyer keeps, excluding tax, deposits and shipping.
+    """Return the storefront's commission on the goods that the buyer keeps, without allowances, tax and deposits.
 
     Lines with the same commission rate are summed first, and each result is rounded half up.
     """
     net_by_rate = Counter[int]()
     for line in order.total.lines:
         if not line.is_deposit:
-            net_by_rate[line.quoted.get("commission_bp", 0)] += line.net_minor
+            net_by_rate[line.quoted.get("commission_bp", 0)] += max(0, line.net_minor - line.allowance_net_minor)
     return sum(round_half_up(Fraction(net_minor * rate_bp, BASIS_POINTS)) for rate_bp, net_minor in net_by_rate.items())
 
 

@@ -14,7 +14,13 @@ from coopnode.protocol import validation
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
-from coopnode.protocol.decimals import PRICE_PLACES, decimal_validator, validate_quantity, validate_tax_rate
+from coopnode.protocol.decimals import (
+    PRICE_PLACES,
+    QUANTITY_PLACES,
+    decimal_validator,
+    validate_quantity,
+    validate_tax_rate,
+)
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     MAX_KEY_BYTES,
@@ -48,10 +54,13 @@ class OrderEventKind(StrEnum):
     """The buyer's claim, which the seller confirms with CONFIRM_PAYMENT."""
     REQUEST_PAYMENT_LINK = "request_payment_link"
     """Asks for a new PAYMENT_LINK, because the last one has expired or the balance has changed."""
+    ACCEPT_AMENDMENT = "accept_amendment"
 
     QUOTE = "quote"
     ACCEPT = "accept"
     REJECT = "reject"
+    AMEND = "amend"
+    """Changes quantities, prices or the shipping fee, or adds lines. May wait for the buyer's consent."""
     SHIPMENT = "shipment"
     RECEIVE_RETURN = "receive_return"
     INVOICE = "invoice"
@@ -63,6 +72,8 @@ class OrderEventKind(StrEnum):
     COMPLETE = "complete"
 
     CANCEL = "cancel"
+    REJECT_AMENDMENT = "reject_amendment"
+    """The buyer declines the pending amendment, or the seller withdraws it."""
     COMMENT = "comment"
 
 
@@ -146,22 +157,36 @@ _TAX_FIELDS = {
     "tax_bp": validate_tax_rate,
     "tax_category": validation.one_of("E", "O", "AE", "K", "G"),  # why no tax is charged (UNCL 5305)
 }
+_PRICE_DETAILS = {
+    "allowance_minor": _UNIT_PRICE,  # taken off the price of `base_quantity` units; always includes tax
+    "allowance_reason": validation.text(1, 500),
+    "discounts": validation.array(validation.text(1, 200), 1, 8),  # names of the discounts in the unit price
+    "list_price_minor": _UNIT_PRICE,  # unit price before discounts
+    "tier_quantity": _COUNT,  # minimum quantity of the applied price tier
+}
+PRICE_FIELDS = frozenset({"unit_price_minor", *_PRICE_DETAILS})
+"""The fields of a line that an amendment can replace."""
 QUOTED_LINE = _map_schema(
     {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "quantity": _QUANTITY, "unit_price_minor": _UNIT_PRICE},
     {
         **_TAX_FIELDS,
+        **_PRICE_DETAILS,
         "base_quantity": _COUNT,  # the number of units that the prices refer to
         "commission_bp": _BP,  # paid by the seller to the storefront in `commission`
         "deposit": validation.boolean,  # the deposit for the line before it
-        "discounts": validation.array(validation.text(1, 200), 1, 8),  # names of the applied discounts
         "gtin": validation.text(8, 14),
-        "list_price_minor": _UNIT_PRICE,  # unit price before discounts
         "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
         "tax_included": validation.boolean,
-        "tier_quantity": _COUNT,  # minimum quantity of the applied price tier
         "unit": validation.text(2, 3),
         "weight_g": _GRAMS,
         "weight_tolerance_bp": _BP,  # billed by final weight, which may exceed the quantity by this much
+    },
+)
+_LINE_CHANGE = _map_schema(
+    {"line": _LINE},
+    {
+        "price": _map_schema({"unit_price_minor": _UNIT_PRICE}, _PRICE_DETAILS),
+        "quantity": decimal_validator(0, 10**9, QUANTITY_PLACES),  # to be supplied in all, including what has shipped
     },
 )
 SHIPPING_METHOD = _map_schema(
@@ -276,6 +301,17 @@ EVENT_SCHEMAS: dict[
     OrderEventKind.ACCEPT: ({"number": _SHORT_TEXT}, {"lines": _LINES, "text": _TEXT}),
     OrderEventKind.REJECT: ({"reason": validation.text(1, 500)}, {}),
     OrderEventKind.CANCEL: ({}, {"lines": _LINES, "reason": validation.text(1, 500)}),
+    OrderEventKind.AMEND: (
+        {"total_minor": _MINOR},
+        {
+            "additions": validation.array(QUOTED_LINE, 1, MAX_ORDER_LINES),
+            "changes": validation.array(_LINE_CHANGE, 1, MAX_ORDER_LINES),
+            "reason": validation.text(1, 500),
+            "shipping": _map_schema({"fee_minor": _MINOR}, {"tax_included": validation.boolean}),
+        },
+    ),
+    OrderEventKind.ACCEPT_AMENDMENT: ({"amendment": validation.binary(32)}, {}),
+    OrderEventKind.REJECT_AMENDMENT: ({"amendment": validation.binary(32)}, {"text": _TEXT}),
     OrderEventKind.SHIPMENT: (
         {"shipment": _SHIPMENT_NUMBER, "status": validation.one_of(*ShipmentStatus)},
         {
@@ -289,7 +325,7 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "shipment": _SHIPMENT_NUMBER, "text": _TEXT}),
     OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"reason": validation.text(1, 500)}),  # the reason is optional
-    OrderEventKind.RECEIVE_RETURN: ({"lines": _LINES}, {"text": _TEXT}),
+    OrderEventKind.RECEIVE_RETURN: ({"lines": _LINES}, {"restock": validation.boolean, "text": _TEXT}),
     OrderEventKind.INVOICE: (
         {"number": _SHORT_TEXT, "issued_ms": _MS},
         # With `lines` this is a partial invoice, which includes shipping only if `includes_shipping` is set.

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
-from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
+from coopnode.protocol.orders.events import PRICE_FIELDS, OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.totals import OrderTotal, PricedItem, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 
@@ -28,7 +28,9 @@ class OrderLine:
     """A line of the current quote with its fulfillment quantities."""
 
     quoted: EventBody
+    """As quoted, except for the price fields that an amendment has replaced."""
     ordered: Quantity = 0
+    """The quantity that the buyer has agreed to."""
     accepted: Quantity = 0
     canceled: Quantity = 0
     fulfilled: Quantity = 0
@@ -39,6 +41,11 @@ class OrderLine:
     returned: Quantity = 0
     invoiced: Quantity = 0
     """Invoiced, net of credit notes."""
+
+    @property
+    def supplied(self) -> Quantity:
+        """The quantity that has been or will be shipped."""
+        return decode_decimal(self.accepted - self.canceled)
 
     @property
     def unfulfilled(self) -> Quantity:
@@ -70,6 +77,24 @@ class OrderShipment:
 
 
 @dataclass(frozen=True, slots=True)
+class InvoicedItem:
+    """A quantity of an order line that stands on an invoice, at the price that the invoice now charges for it."""
+
+    line: int
+    quantity: Quantity
+    price: EventBody
+    """The line's PRICE_FIELDS."""
+
+
+@dataclass(frozen=True, slots=True)
+class OrderAmendment:
+    """An `amend` event that waits for the buyer's consent."""
+
+    message_id: bytes
+    body: EventBody
+
+
+@dataclass(frozen=True, slots=True)
 class OrderInvoice:
     """An invoice or a credit note issued for an order."""
 
@@ -79,7 +104,7 @@ class OrderInvoice:
     lines: tuple[tuple[int, Quantity], ...]
     includes_shipping: bool
     total: OrderTotal
-    """Its `lines` correspond to `lines`. Its rounding amount makes the order's documents add up to the order total."""
+    """Its `lines` correspond to `lines`, then `reduced_lines`. Its rounding amount makes all documents add up."""
     body: EventBody
     tax_basis: tuple[PricedItem, ...] = ()
     """The order's `tax_basis` when it was issued."""
@@ -87,6 +112,12 @@ class OrderInvoice:
     """The amount already paid when it was issued."""
     credited_invoice: str = ""
     """For a credit note, the number of the invoice that it corrects; otherwise ""."""
+    reduced_lines: tuple[int, ...] = ()
+    """For a credit note, the lines for which it credits an allowance that was granted after the invoice."""
+    open_items: tuple[InvoicedItem, ...] = ()
+    """For an invoice, what its credit notes have left of its lines."""
+    open_shipping: EventBody | None = None
+    """For an invoice, the shipping method with the fee that it charges, unless that was credited."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +141,8 @@ class OrderEvent:
     reason: RejectionReason | None = None
     """Why the event was rejected; None if it was applied."""
     detail: str = ""
+    is_proposal: bool = False
+    """Whether this is an amendment that needed the buyer's consent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,13 +158,14 @@ class OrderState:
     quote_id: bytes | None = None
     lines: tuple[OrderLine, ...] = ()
     shipping_method: EventBody | None = None
-    """The shipping method chosen by the buyer."""
+    """The shipping method chosen by the buyer, with its current fee."""
     placement: EventBody | None = None
     """Body of the PLACE_ORDER event, including any pickup details."""
     number: str = ""
     """The seller's order number."""
     reference: str = ""
     """The buyer's reference."""
+    pending_amendment: OrderAmendment | None = None
     shipments: tuple[OrderShipment, ...] = ()
     invoices: tuple[OrderInvoice, ...] = ()
     credit_notes: tuple[OrderInvoice, ...] = ()
@@ -167,9 +201,7 @@ class OrderState:
     @property
     def is_shipping_invoiced(self) -> bool:
         """Whether the shipping fee is on an invoice and has not been credited."""
-        return sum(invoice.includes_shipping for invoice in self.invoices) > sum(
-            note.includes_shipping for note in self.credit_notes
-        )
+        return any(invoice.open_shipping for invoice in self.invoices)
 
     @property
     def invoiced_minor(self) -> int:
@@ -184,10 +216,11 @@ class OrderState:
 
         An invoice for the fee fixes the split, so that later cancellations cannot contradict it.
         """
-        if self.is_shipping_invoiced:
-            return next(invoice for invoice in reversed(self.invoices) if invoice.includes_shipping).tax_basis
+        for invoice in self.invoices:
+            if invoice.open_shipping:
+                return invoice.tax_basis
         if self.number:
-            return tuple((line.quoted, line.accepted - line.canceled) for line in self.lines)
+            return tuple((line.quoted, line.supplied) for line in self.lines)
         return tuple(list_quoted_lines(line.quoted for line in self.lines))
 
     @property
@@ -235,6 +268,16 @@ class OrderState:
 def compute_quote_total(quote: EventBody, method_index: int) -> OrderTotal:
     """Return a quote's total with the chosen shipping method. The buyer must repeat this total when ordering."""
     return compute_total(list_quoted_lines(quote["lines"]), quote["shipping_methods"][method_index])
+
+
+def get_price(line: EventBody) -> dict[str, Any]:
+    """Return the fields of a line that an amendment can replace."""
+    return {name: value for name, value in line.items() if name in PRICE_FIELDS}
+
+
+def replace_price(line: EventBody, price: EventBody) -> dict[str, Any]:
+    """Return a line with the price fields of *price* instead of its own."""
+    return {name: value for name, value in line.items() if name not in PRICE_FIELDS} | get_price(price)
 
 
 def quote_matches_request(quote: EventBody, request: EventBody) -> bool:

@@ -10,7 +10,7 @@ protocol/spec/orders.md, section 4.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from fractions import Fraction
 from itertools import count
@@ -68,6 +68,11 @@ class PricedLine:
     """The amount that the buyer is shown; it includes tax if `tax_included`."""
     net_minor: int
     """BT-131."""
+    gross_minor: int
+    """What the line adds to the total, before its allowance."""
+    allowance_minor: int = 0
+    """What the seller has taken off the line, including tax. Documents show it apart from the line (BG-20)."""
+    allowance_net_minor: int = 0
 
     @property
     def tax_included(self) -> bool:
@@ -113,15 +118,6 @@ class PricedLine:
 
     def _to_net(self, price_minor: ExactNumber) -> Fraction:
         return self.tax.to_net(price_minor) if self.tax_included else Fraction(price_minor)
-
-
-@dataclass(frozen=True, slots=True)
-class OrderAllowance:
-    """An amount taken off the goods as a whole, such as a goodwill discount."""
-
-    amount_minor: int
-    reason: str = ""
-    tax_included: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,9 +225,9 @@ def list_quoted_lines(lines: Iterable[Mapping[str, Any]]) -> list[PricedItem]:
     return [(line, decode_decimal(line["quantity"])) for line in lines]
 
 
-def compute_line_amount(line: Mapping[str, Any], quantity: Quantity) -> int:
+def compute_line_amount(line: Mapping[str, Any], quantity: Quantity, price_field: str = "unit_price_minor") -> int:
     """Return price x quantity / base quantity for a quote line, rounded half up. It includes tax if the price does."""
-    numerator, denominator = decode_decimal(line["unit_price_minor"]).as_integer_ratio()
+    numerator, denominator = decode_decimal(line[price_field]).as_integer_ratio()
     return _scale(numerator, quantity, denominator * line.get("base_quantity", 1))
 
 
@@ -239,25 +235,19 @@ def compute_total(
     lines: Iterable[PricedItem],
     shipping: Mapping[str, Any] | None = None,
     *,
-    allowances: Sequence[OrderAllowance] = (),
     basis: Sequence[PricedItem] | None = None,
 ) -> OrderTotal:
     """Price quantities of quote lines, with an optional shipping method of the quote.
 
-    The shipping fee and each allowance are split over the tax rates of the goods in proportion to their value. Those
-    goods are *basis*, or else *lines*. A document that covers only part of an order passes the order's goods there.
-    The caller makes sure that allowances do not exceed the goods.
+    The shipping fee is split over the tax rates of the goods in proportion to their value. Those goods are *basis*, or
+    else *lines*. A document that covers only part of an order passes the order's goods there.
     """
     lines = list(lines)
     basis = lines if basis is None else basis
     ledger = _TaxLedger()
     # Goods come first, so that their net amounts, and with them the co-op's fee, do not depend on deposits or shipping.
     priced = {index: ledger.add_line(*line) for index, line in enumerate(lines) if not is_deposit(line[0])}
-    allowance_shares = [
-        TaxedShare(allowance.reason, tax, part_minor, -ledger.add(tax, -part_minor, allowance.tax_included))
-        for allowance in allowances
-        for tax, part_minor in _split_by_tax_rate(allowance.amount_minor, allowance.tax_included, basis)
-    ]
+    priced = {index: ledger.subtract_allowance(line) for index, line in priced.items()}
     priced |= {index: ledger.add_line(*line) for index, line in enumerate(lines) if index not in priced}
     method = shipping or {"fee_minor": 0}
     shipping_shares = [
@@ -267,7 +257,7 @@ def compute_total(
     subtotals, rounding_minor = ledger.close()
     return OrderTotal(
         tuple(priced[index] for index in range(len(lines))),
-        tuple(allowance_shares),
+        _sum_allowances(priced.values()),
         tuple(shipping_shares),
         subtotals,
         rounding_minor,
@@ -282,8 +272,22 @@ class _TaxLedger:
 
     def add_line(self, quoted: Mapping[str, Any], quantity: Quantity) -> PricedLine:
         tax, amount_minor = get_tax_rate(quoted), compute_line_amount(quoted, quantity)
-        net_minor = self.add(tax, amount_minor, is_tax_included(quoted)) if quantity else 0
-        return PricedLine(quoted, quantity, tax, amount_minor, net_minor)
+        if not quantity:
+            return PricedLine(quoted, quantity, tax, 0, 0, 0)
+        if is_tax_included(quoted):
+            return PricedLine(quoted, quantity, tax, amount_minor, self.add(tax, amount_minor, True), amount_minor)
+        _, before_minor = self._sums.get(tax, (0, 0))
+        tax_minor = tax.compute_tax(before_minor + self.add(tax, amount_minor, False)) - tax.compute_tax(before_minor)
+        return PricedLine(quoted, quantity, tax, amount_minor, amount_minor, amount_minor + tax_minor)
+
+    def subtract_allowance(self, line: PricedLine) -> PricedLine:
+        """Subtract the allowance of a line that was added. It never exceeds the line."""
+        if "allowance_minor" not in line.quoted:
+            return line
+        stated_minor = compute_line_amount(line.quoted, line.quantity, "allowance_minor")
+        amount_minor = min(stated_minor, line.gross_minor)
+        net_minor = -self.add(line.tax, -amount_minor, True) if amount_minor else 0
+        return replace(line, allowance_minor=amount_minor, allowance_net_minor=net_minor)
 
     def add(self, tax: TaxRate, amount_minor: int, tax_included: bool) -> int:
         """Add an amount and return its net amount. Rounding the running sum keeps errors from accumulating."""
@@ -303,6 +307,17 @@ class _TaxLedger:
             subtotals.append(TaxSubtotal(tax, taxable_minor, tax_minor))
             rounding_minor += gross_minor + net_minor + tax.compute_tax(net_minor) - taxable_minor - tax_minor
         return tuple(subtotals), rounding_minor
+
+
+def _sum_allowances(lines: Iterable[PricedLine]) -> tuple[TaxedShare, ...]:
+    """Return the allowances of *lines*, summed by reason and tax rate."""
+    sums: dict[tuple[str, TaxRate], tuple[int, int]] = {}
+    for line in lines:
+        if line.allowance_minor:
+            key = line.quoted.get("allowance_reason", ""), line.tax
+            amount_minor, net_minor = sums.get(key, (0, 0))
+            sums[key] = amount_minor + line.allowance_minor, net_minor + line.allowance_net_minor
+    return tuple(TaxedShare(*key, *amounts) for key, amounts in sorted(sums.items()))
 
 
 def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[PricedItem]) -> list[tuple[TaxRate, int]]:

@@ -76,6 +76,10 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
         REQUESTED, QUOTED, ORDERED, ACCEPTED, target=StatusRule.FROM_QUANTITIES
     ),
     (SELLER, OrderEventKind.CANCEL): _allow_from(ACCEPTED, target=StatusRule.FROM_QUANTITIES),
+    (SELLER, OrderEventKind.AMEND): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
+    (BUYER, OrderEventKind.ACCEPT_AMENDMENT): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
+    (BUYER, OrderEventKind.REJECT_AMENDMENT): _allow_from(*_CONFIRMED),
+    (SELLER, OrderEventKind.REJECT_AMENDMENT): _allow_from(*_CONFIRMED),
     # Movements of goods are facts whatever the status, so the quantities decide whether these events apply.
     (SELLER, OrderEventKind.SHIPMENT): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
     (BUYER, OrderEventKind.RECEIVE): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),

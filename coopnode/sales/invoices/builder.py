@@ -6,7 +6,7 @@ payments appear only on later documents.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from decimal import Decimal
 from fractions import Fraction
 from typing import NamedTuple
@@ -19,6 +19,7 @@ from coopnode.common.money import currency_exponent, format_tax_rate
 from coopnode.protocol.decimals import Quantity, decode_decimal, round_to_places
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderShipment, OrderState
+from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.totals import (
     OrderTotal,
     PricedLine,
@@ -88,7 +89,10 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
     """Build the invoice or credit note that was last added to *order*, with texts in the current locale."""
     body, kind = issued.body, DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
     base = _start_document(order, thread_id, kind, issued.number, parties)
-    base = _add_amounts(order, base, dict(issued.lines), issued.total, issued.prepaid_minor)
+    base = _add_amounts(order, base, [*dict(issued.lines), *issued.reduced_lines], issued.total, issued.prepaid_minor)
+    count = len(issued.lines)
+    reductions = (_describe_reduction(order, line) for line in base.lines[count:])
+    base = replace(base, lines=(*base.lines[:count], *reductions))
     account = body.get("account")
     original = next((candidate for candidate in order.invoices if candidate.number == issued.credited_invoice), None)
     shipments = [_find_shipment_event(order, shipment) for shipment in order.shipments]
@@ -134,11 +138,13 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
         else OrderEventKind.PLACE_ORDER
     )
     *_earlier, entry = _iter_events(order, event_kind)
+    messages = [event.message for event in order.history[: order.history.index(entry) + 1]]
+    order = reduce_order(messages)  # without later amendments
     quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
     shipping = order.shipping_method if any(quantities.values()) else None
     total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in quantities.items()), shipping)
     return replace(
-        _add_amounts(order, base, quantities, total),
+        _add_amounts(order, base, list(quantities), total),
         issued_ms=entry.message.sent_at_ms,
         text=entry.message.body.get("text", entry.message.body.get("reason", "")),
         is_rejected=event_kind is OrderEventKind.REJECT,
@@ -165,6 +171,21 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
 
 
 # Invoices
+
+
+def _describe_reduction(order: OrderState, line: DocumentLine) -> DocumentLine:
+    """Turn a credit note's line into the price reduction for its goods, which are not returned."""
+    reason = order.lines[line.number - 1].quoted.get("allowance_reason")
+    title = _("Price reduction: {title}", title=line.title) + (f" ({reason})" if reason else "")
+    # The same goods can also be a line of this credit note, and line numbers are unique.
+    return DocumentLine(
+        number=len(order.lines) + line.number,
+        sku="",
+        title=title,
+        quantity=line.quantity,
+        ordered=line.quantity,
+        amounts=line.amounts,
+    )
 
 
 def _add_exemption(breakdown: TaxBreakdown, order: OrderState, issued: OrderInvoice) -> TaxBreakdown:
@@ -257,16 +278,17 @@ def _apply_category_rules(invoice: Invoice) -> Invoice:
 def _add_amounts(
     order: OrderState,
     base: OrderDocument,
-    quantities: Mapping[int, Quantity],
+    indexes: Iterable[int],
     total: OrderTotal,
     prepaid_minor: int = 0,
 ) -> OrderDocument:
     """Add lines and totals to a document. A line with quantity 0 was not accepted and has no amounts."""
     lines = (
         replace(
-            _build_line(order, index, quantity), amounts=_build_amounts(priced, base.currency) if quantity else None
+            _build_line(order, index, priced.quantity),
+            amounts=_build_amounts(priced, base.currency) if priced.quantity else None,
         )
-        for (index, quantity), priced in zip(quantities.items(), total.lines, strict=True)
+        for index, priced in zip(indexes, total.lines, strict=True)
     )
     return replace(
         base,

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -15,14 +14,14 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PRIVATE_BYTES
 from coopnode.protocol.messaging.messages import DirectMessage
-from coopnode.protocol.orders import events
+from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
-from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales import addresses
@@ -127,10 +126,8 @@ def build_full_credit_note(order: OrderState, number: str) -> Json:
     invoice = next((issued for issued in reversed(order.invoices) if number in ("", issued.number)), None)
     if invoice is None:
         raise InvalidInputError("This order has no such invoice.")
-    earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
-    issued, credited = _sum_quantities([invoice]), _sum_quantities(earlier_notes)
-    can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
-    rows = [[line, encode_decimal(issued[line] - credited[line])] for line in issued if issued[line] > credited[line]]
+    can_credit_shipping = invoice.open_shipping is not None
+    rows = [[item.line, encode_decimal(item.quantity)] for item in invoice.open_items]
     if not rows and not can_credit_shipping:
         raise InvalidInputError("This invoice has already been fully credited.")
     return {"invoice": invoice.number, "includes_shipping": can_credit_shipping} | ({"lines": rows} if rows else {})
@@ -140,44 +137,23 @@ def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind,
     """Return the kind and fields of the invoice or credit note to issue automatically for an order, if any."""
     if not order.number or not load_invoice_settings(tx).automatic:
         return None
-    # Never re-invoice automatically: the seller may have credited those items on purpose.
-    invoiced = _sum_quantities(order.invoices)
-    remaining = [
-        min(order_line.fulfilled - invoiced[line], order_line.uninvoiced) for line, order_line in enumerate(order.lines)
-    ]
-    rows = [[line, encode_decimal(quantity)] for line, quantity in enumerate(remaining) if quantity > 0]
+    if invoices.list_invoices_to_credit(order):
+        return OrderEventKind.CREDIT_NOTE, {}
+    # Nothing is invoiced again at the same price: the seller may have credited it on purpose.
+    remaining = [line.fulfilled for line in order.lines]
+    for invoice in order.invoices:
+        for (number, quantity), priced in zip(invoice.lines, invoice.total.lines, strict=True):
+            if not invoices.is_repriced(priced.quoted, order.lines[number].quoted):
+                remaining[number] -= quantity
+    quantities = (min(quantity, line.uninvoiced) for quantity, line in zip(remaining, order.lines, strict=True))
+    rows = [[number, encode_decimal(quantity)] for number, quantity in enumerate(quantities) if quantity > 0]
+    invoiced_fees = [sum(share.amount_minor for share in invoice.total.shipping) for invoice in order.invoices]
+    fee_minor = (order.shipping_method or {}).get("fee_minor")
+    includes_shipping = invoices.can_invoice_shipping(order) and fee_minor not in invoiced_fees
     if rows:
-        return OrderEventKind.INVOICE, {
-            "lines": rows,
-            "includes_shipping": order.has_shipping_fee
-            and not any(invoice.includes_shipping for invoice in order.invoices),
-        }
-    needs_credit = any(order_line.uninvoiced < 0 for order_line in order.lines) and _find_invoice_to_credit(order)
-    return (OrderEventKind.CREDIT_NOTE, {}) if needs_credit else None
-
-
-def _sum_quantities(documents: Iterable[OrderInvoice]) -> defaultdict[int, Quantity]:
-    """Return the total quantity on some invoices or credit notes, by line number."""
-    quantities: defaultdict[int, Quantity] = defaultdict(int)
-    for document in documents:
-        for line, quantity in document.lines:
-            quantities[line] += quantity
-    return quantities
-
-
-def _find_invoice_to_credit(order: OrderState) -> str:
-    """Return the number of the latest invoice with canceled or returned items.
-
-    Falls back to the latest invoice, or to "-" if there is none.
-    """
-    for invoice in reversed(order.invoices):
-        probe = {"event": OrderEventKind.CREDIT_NOTE.value, "invoice": invoice.number, "number": "-", "issued_ms": 0}
-        try:
-            order_reducer.validate_event(order, OrderSide.SELLER, probe)
-        except ProtocolError:
-            continue
-        return invoice.number
-    return order.invoices[-1].number if order.invoices else "-"
+        return OrderEventKind.INVOICE, {"lines": rows, "includes_shipping": includes_shipping}
+    is_only_fee_left = includes_shipping and not any(line.uninvoiced for line in order.lines)
+    return (OrderEventKind.INVOICE, {}) if is_only_fee_left else None
 
 
 def _get_default_fields(
@@ -192,7 +168,8 @@ def _get_default_fields(
     if issuer.name:
         fields["seller"] = {name: value for name, value in asdict(issuer).items() if value}
     if kind is OrderEventKind.CREDIT_NOTE:
-        return fields | {"invoice": _find_invoice_to_credit(order)}
+        candidates = invoices.list_invoices_to_credit(order) or order.invoices
+        return fields | {"invoice": candidates[-1].number if candidates else "-"}
     if settings.note:
         fields["text"] = settings.note
     untaxed = list_untaxed_lines(order)

@@ -66,8 +66,9 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {
     OrderEventKind.REQUEST_QUOTE,
     OrderEventKind.QUOTE,
     OrderEventKind.PAYMENT_LINK,
+    OrderEventKind.AMEND,
 }
-"""Events that a user can send. Quote requests, quotes and payment links are automatic."""
+"""Events that a user can send. Quote requests, quotes and payment links are automatic; amendments are drafted."""
 
 
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {

@@ -90,6 +90,7 @@ def order_to_json(order: OrderState) -> VectorOutput:
             )
         ],
         "totals": totals_to_json(order.total),
+        "is_amendment_pending": order.pending_amendment is not None,
         "balance_due": order.balance_due_minor,
     }
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from fractions import Fraction
-from itertools import permutations
+from itertools import permutations, zip_longest
 from math import floor
 from typing import Any
 
@@ -68,12 +68,22 @@ TAX_FIELDS = {
     "tax_bp": decimal(0, 10000, 2),
     "tax_category": one_of("E", "O", "AE", "K", "G"),
 }
+PRICE_DETAILS = {
+    "allowance_minor": UNIT_PRICE,
+    "allowance_reason": text_field(1, 500),
+    "discounts": array_of(1, 8, text_field(1, 200)),
+    "list_price_minor": UNIT_PRICE,
+    "tier_quantity": integer(1, 10**9),
+}
+CHANGE = open_map(
+    {"line": integer(0, 999)},
+    {"price": open_map({"unit_price_minor": UNIT_PRICE}, PRICE_DETAILS), "quantity": decimal(0, 10**9, 3)},
+)
 LINE = open_map(
     {"sku": SKU, "title": text_field(1, 500), "quantity": QUANTITY, "unit_price_minor": UNIT_PRICE},
     {
         "commission_bp": TAX,
         "gtin": text_field(8, 14),
-        "list_price_minor": UNIT_PRICE,
         "pack_milli": integer(1, MAX_MINOR),
         **TAX_FIELDS,
         "base_quantity": integer(1, 10**9),
@@ -82,8 +92,7 @@ LINE = open_map(
         "tax_included": boolean,
         "unit": text_field(2, 3),
         "weight_g": integer(0, 10**9),
-        "discounts": array_of(1, 8, text_field(1, 200)),
-        "tier_quantity": integer(1, 10**9),
+        **PRICE_DETAILS,
     },
 )
 SHIPPING_METHOD = open_map(
@@ -172,6 +181,17 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "accept": ({"number": SHORT_TEXT}, {"lines": LINES, "text": TEXT}),
     "reject": ({"reason": text_field(1, 500)}, {}),
     "cancel": ({}, {"lines": LINES, "reason": text_field(1, 500)}),
+    "amend": (
+        {"total_minor": MINOR},
+        {
+            "additions": array_of(1, 1000, LINE),
+            "changes": array_of(1, 1000, CHANGE),
+            "reason": text_field(1, 500),
+            "shipping": open_map({"fee_minor": MINOR}, {"tax_included": boolean}),
+        },
+    ),
+    "accept_amendment": ({"amendment": binary(32)}, {}),
+    "reject_amendment": ({"amendment": binary(32)}, {"text": TEXT}),
     "shipment": (
         {"shipment": integer(1, 1000), "status": one_of("ready", "shipped", "delivered")},
         {
@@ -185,7 +205,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     ),
     "receive": ({}, {"lines": LINES, "shipment": integer(1, 1000), "text": TEXT}),
     "request_return": ({"lines": LINES}, {"reason": text_field(1, 500)}),
-    "receive_return": ({"lines": LINES}, {"text": TEXT}),
+    "receive_return": ({"lines": LINES}, {"restock": boolean, "text": TEXT}),
     "complete": ({}, {}),
     "invoice": (
         {"number": SHORT_TEXT, "issued_ms": MS},
@@ -223,6 +243,10 @@ TRANSITIONS = {
     "seller accept": ("ordered", "accepted"),
     "buyer cancel": ("requested quoted ordered accepted", "goods"),
     "seller cancel": ("accepted", "goods"),
+    "seller amend": (ACCEPTED_STATES, "goods"),
+    "buyer accept_amendment": (ACCEPTED_STATES, "goods"),
+    "buyer reject_amendment": (ACCEPTED_STATES, ""),
+    "seller reject_amendment": (ACCEPTED_STATES, ""),
     "seller shipment": (ACCEPTED_STATES, "goods"),
     "buyer receive": (ACCEPTED_STATES, "goods"),
     "buyer request_return": (ACCEPTED_STATES, ""),
@@ -262,6 +286,20 @@ def line_amount(line: dict[str, Any], quantity: Any) -> int:
     return round_half_up(Fraction(line["unit_price_minor"]) * Fraction(quantity) / line.get("base_quantity", 1))
 
 
+def list_allowances(lines: PricedItems) -> list[int]:
+    """Return each line's allowance, which is limited to what the line adds to the total."""
+    allowances, exclusive = [], dict[Tax, int]()
+    for line, quantity in lines:
+        tax, value = tax_of(line), 0 if line.get("deposit") else line_amount(line, quantity)
+        if not line.get("tax_included", True):
+            before = exclusive.get(tax, 0)
+            exclusive[tax] = before + value
+            value = round_half_up(exclusive[tax] * (1 + tax[1])) - round_half_up(before * (1 + tax[1]))
+        stated = line_amount(line | {"unit_price_minor": line.get("allowance_minor", 0)}, quantity)
+        allowances.append(min(stated, value))
+    return allowances
+
+
 def split_pro_rata(amount: int, is_gross: bool, basis: PricedItems) -> list[tuple[Tax, int]]:
     values: dict[Tax, int] = {}
     for line, quantity in basis:
@@ -285,6 +323,7 @@ def compute_totals(
         for item, quantity in lines
         if quantity
     ]
+    amounts += [(tax_of(item), True, -off) for (item, _), off in zip(lines, list_allowances(lines), strict=True) if off]
     if shipping_method is not None:
         is_gross = shipping_method.get("tax_included", True)
         parts = split_pro_rata(shipping_method["fee_minor"], is_gross, lines if basis is None else basis)
@@ -317,6 +356,7 @@ def new_order() -> Order:
         "quote": None,
         "lines": [],
         "shipping_method": None,
+        "pending": None,
         "shipments": [],
         "invoices": [],
         "dispute": "",
@@ -333,12 +373,12 @@ def effective_quantities(order: Order) -> list[Any]:
 
 
 def is_fee_invoiced(order: Order) -> bool:
-    return bool(sum(item["fee"] if item["of"] is None else -item["fee"] for item in order["invoices"]))
+    return any(item["fee"] for item in order["invoices"])
 
 
 def tax_basis(order: Order) -> PricedItems:
     if is_fee_invoiced(order):
-        return list([item for item in order["invoices"] if item["fee"] and item["of"] is None][-1]["basis"])
+        return list(next(item for item in order["invoices"] if item["fee"])["basis"])
     return [
         (
             item["quoted"],
@@ -401,6 +441,14 @@ def do_request_quote(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
 
 
+def check_deposits(lines: list[dict[str, Any]]) -> None:
+    for number, item in enumerate(lines):
+        if item.get("deposit"):
+            goods = lines[number - 1]
+            require(number > 0 and not goods.get("deposit"), "out_of_range")
+            require((goods["sku"], goods["quantity"]) == (item["sku"], item["quantity"]), "out_of_range")
+
+
 def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
     quoted_lines = [(item, Fraction(item["quantity"])) for item in body["lines"]]
     require(
@@ -412,11 +460,7 @@ def do_quote(order: Order, body: dict[str, Any], message_id: bytes) -> None:
     )
     if order["reported"] or order["payment_ids"]:
         require(body["currency"] == order["quote"]["currency"], "quote_mismatch")
-    for number, item in enumerate(body["lines"]):
-        if item.get("deposit"):
-            goods = body["lines"][number - 1]
-            require(number > 0 and not goods.get("deposit"), "out_of_range")
-            require((goods["sku"], goods["quantity"]) == (item["sku"], item["quantity"]), "out_of_range")
+    check_deposits(body["lines"])
     order["quote"], order["quote_id"], order["shipping_method"] = body, message_id, None
     order["lines"] = [{"quoted": item, **dict.fromkeys(LINE_COUNTERS, 0)} for item in body["lines"]]
 
@@ -456,6 +500,66 @@ def do_cancel(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_to_counter(order, "canceled", select_quantities(order, body, map_lines(order, unshipped)))
 
 
+def terms_of(line: dict[str, Any]) -> tuple[Fraction, Fraction]:
+    return Fraction(line["unit_price_minor"]), Fraction(line.get("allowance_minor", 0))
+
+
+def with_terms(line: dict[str, Any], terms: tuple[Fraction, Fraction]) -> dict[str, Any]:
+    return line | {"unit_price_minor": terms[0], "allowance_minor": terms[1]}
+
+
+def amend_order(order: Order, body: dict[str, Any], is_agreed: bool) -> bool:
+    """Apply an amendment and return whether it needs the buyer's consent."""
+    lines, additions, method = order["lines"], body.get("additions", []), order["shipping_method"]
+    numbers = [change["line"] for change in body.get("changes", [])]
+    require(len(set(numbers)) == len(numbers) and len(lines) + len(additions) <= 1000, "out_of_range")
+    require(all(n < len(lines) and not lines[n]["quoted"].get("deposit") for n in numbers), "out_of_range")
+    check_deposits(additions)
+    needs_consent = bool(additions)
+    for change in body.get("changes", []):
+        line, *following = lines[change["line"] : change["line"] + 2]
+        if "price" in change:
+            old, new = terms_of(line["quoted"]), terms_of(change["price"])
+            needs_consent |= new[0] > old[0] or new[1] < old[1]
+            line["quoted"] = with_terms(line["quoted"], new)
+        quantity = Fraction(change.get("quantity", line["accepted"] - line["canceled"]))
+        if quantity == line["accepted"] - line["canceled"]:
+            continue
+        require(quantity >= line["fulfilled"], "limit_exceeded")
+        if quantity > line["accepted"] - line["canceled"]:
+            tolerance = line["quoted"].get("weight_tolerance_bp")
+            limit = (line["ordered"] - line["canceled"]) * (1 + Fraction(tolerance or 0, 10000))
+            needs_consent |= tolerance is None or not unshipped(line) or quantity > limit
+        for item in (line, *(item for item in following if item["quoted"].get("deposit"))):
+            item["accepted"] = item["canceled"] + quantity
+            item["ordered"] = item["accepted"] if is_agreed else item["ordered"]
+    for quoted in additions:
+        agreed = dict.fromkeys(("ordered", "accepted"), Fraction(quoted["quantity"]))
+        lines.append({"quoted": quoted, **dict.fromkeys(LINE_COUNTERS, 0), **agreed})
+    with_old_fee = grand_total(order_totals(order))
+    order["shipping_method"], order["pending"] = body.get("shipping", method), None
+    require(grand_total(order_totals(order)) == body["total_minor"], "total_mismatch")
+    return needs_consent or body["total_minor"] > with_old_fee
+
+
+def do_amend(order: Order, body: dict[str, Any], message_id: bytes) -> None:
+    if amend_order(deep_copy(order), body, is_agreed=False):
+        order["pending"] = (message_id, body)
+    else:
+        amend_order(order, body, is_agreed=False)
+
+
+def do_accept_amendment(order: Order, body: dict[str, Any], message_id: bytes) -> None:
+    pending = order["pending"]
+    do_reject_amendment(order, body, message_id)
+    amend_order(order, pending[1], is_agreed=True)
+
+
+def do_reject_amendment(order: Order, body: dict[str, Any], _: bytes) -> None:
+    require(order["pending"] is not None and order["pending"][0] == body["amendment"], "quote_mismatch")
+    order["pending"] = None
+
+
 def do_shipment(order: Order, body: dict[str, Any], _: bytes) -> None:
     shipments = order["shipments"]
     if body["shipment"] <= len(shipments):
@@ -475,7 +579,7 @@ def do_receive(order: Order, body: dict[str, Any], _: bytes) -> None:
     if "shipment" in body:
         require(body["shipment"] <= len(shipments) and not shipments[body["shipment"] - 1]["received"], "out_of_range")
         shipments = [shipments[body["shipment"] - 1]]
-        coming = [min(pair) for pair in zip(coming, shipments[0]["in"], strict=True)]
+        coming = [min(pair) for pair in zip_longest(coming, shipments[0]["in"], fillvalue=Fraction(0))]
     chosen = select_quantities(order, body, coming)
     require(any(chosen), "limit_exceeded")
     add_to_counter(order, "received", chosen)
@@ -502,17 +606,20 @@ def do_complete(order: Order, body: dict[str, Any], _: bytes) -> None:
     pass
 
 
-def add_document(order: Order, body: dict[str, Any], chosen: list[Any], fee: bool, invoice_number: str | None) -> None:
-    require(body["number"] not in [item["number"] for item in order["invoices"]], "out_of_range")
-    require(any(chosen) or fee, "limit_exceeded")
-    before = sum(item["amount"] if item["of"] is None else -item["amount"] for item in order["invoices"])
-    document = {"number": body["number"], "of": invoice_number, "in": chosen, "fee": fee, "basis": tax_basis(order)}
-    order["invoices"].append(document)
-    add_to_counter(order, "invoiced", chosen, 1 if invoice_number is None else -1)
-    lines = [(item["quoted"], item["invoiced"]) for item in order["lines"]]
-    method = order["shipping_method"] if is_fee_invoiced(order) else None
+def add_document(order: Order, body: dict[str, Any], document: dict[str, Any], is_empty: bool) -> None:
+    documents = order["invoices"]
+    require(body["number"] not in [item["number"] for item in documents], "out_of_range")
+    require(not is_empty, "limit_exceeded")
+    before = sum(item["amount"] if item["of"] is None else -item["amount"] for item in documents)
+    documents.append(document)
+    billed: dict[tuple[int, Any], Any] = {}
+    for item in documents:
+        for number, (quantity, terms) in item["open"].items():
+            billed[number, terms] = billed.get((number, terms), 0) + quantity
+    lines = [(with_terms(order["lines"][n]["quoted"], terms), billed[n, terms]) for n, terms in sorted(billed)]
+    method = next((item["fee"] for item in documents if item["fee"]), None)
     after = grand_total(compute_totals(lines, method, tax_basis(order)))
-    document["amount"] = after - before if invoice_number is None else before - after
+    document.update(number=body["number"], amount=after - before if document["of"] is None else before - after)
 
 
 def do_invoice(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -526,30 +633,40 @@ def do_invoice(order: Order, body: dict[str, Any], _: bytes) -> None:
     chosen = select_quantities(order, body, map_lines(order, uninvoiced))
     possible = any(effective_quantities(order)) and not is_fee_invoiced(order)
     require(possible or not body.get("includes_shipping"), "limit_exceeded")
-    add_document(order, body, chosen, body.get("includes_shipping", possible and "lines" not in body), None)
+    method = order["shipping_method"]
+    has_fee = possible and method["fee_minor"] > 0 and body.get("includes_shipping", "lines" not in body)
+    items = {n: [quantity, terms_of(order["lines"][n]["quoted"])] for n, quantity in enumerate(chosen) if quantity}
+    add_to_counter(order, "invoiced", chosen)
+    document = {"of": None, "open": items, "fee": method if has_fee else None, "basis": tax_basis(order)}
+    add_document(order, body, document, is_empty=not items and not has_fee)
 
 
 def do_credit_note(order: Order, body: dict[str, Any], _: bytes) -> None:
     invoices = [item for item in order["invoices"] if item["number"] == body["invoice"] and item["of"] is None]
     require(bool(invoices), "out_of_range")
-    credit_notes = [item for item in order["invoices"] if item["of"] == body["invoice"]]
-    creditable = [
-        quantity - sum(item["in"][number] for item in credit_notes) for number, quantity in enumerate(invoices[0]["in"])
-    ]
-    if "lines" not in body:
-        creditable = [
-            min(quantity, -uninvoiced(line)) for quantity, line in zip(creditable, order["lines"], strict=True)
-        ]
+    invoice, is_default = invoices[0], "lines" not in body
+    creditable: list[Any] = [0] * len(order["lines"])
+    for number, (quantity, terms) in invoice["open"].items():
+        price, allowance = terms_of(order["lines"][number]["quoted"])
+        is_whole = not is_default or price != terms[0] or allowance < terms[1]
+        creditable[number] = quantity if is_whole else min(quantity, -uninvoiced(order["lines"][number]))
     chosen = select_quantities(order, body, creditable)
-    possible = invoices[0]["fee"] and not any(item["fee"] for item in credit_notes)
-    require(possible or not body.get("includes_shipping"), "limit_exceeded")
-    add_document(
-        order,
-        body,
-        chosen,
-        possible and body.get("includes_shipping", not any(effective_quantities(order))),
-        body["invoice"],
-    )
+    require(bool(invoice["fee"]) or not body.get("includes_shipping"), "limit_exceeded")
+    add_to_counter(order, "invoiced", chosen, -1)
+    is_empty = not any(chosen)
+    for number, (quantity, terms) in list(invoice["open"].items()):
+        current = terms_of(order["lines"][number]["quoted"]) if is_default else terms
+        is_empty &= current == terms
+        invoice["open"][number] = [quantity - chosen[number], current]
+        if quantity == chosen[number]:
+            del invoice["open"][number]
+    if invoice["fee"]:
+        fees = {
+            (item["fee_minor"], item.get("tax_included", True)) for item in (invoice["fee"], order["shipping_method"])
+        }
+        if body.get("includes_shipping", not any(effective_quantities(order)) or (is_default and len(fees) > 1)):
+            invoice["fee"], is_empty = None, False
+    add_document(order, body, {"of": body["invoice"], "open": {}, "fee": None}, is_empty)
 
 
 def add_payment(order: Order, name: str, body: dict[str, Any]) -> None:
@@ -631,6 +748,8 @@ def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes
     require(order["status"] in allowed.split(), "invalid_transition")
     changed: Order = deep_copy(order)
     globals()[f"do_{event}"](changed, body, message_id)
+    if event in ("cancel", "shipment", "receive_return") and changed["lines"] != order["lines"]:
+        changed["pending"] = None
     changed["status"] = status_from_lines(changed) if target == "goods" else target or order["status"]
     return changed
 
@@ -659,6 +778,7 @@ def order_to_json(order: Order) -> VectorOutput:
         "shipments": [[item["status"], item["received"]] for item in order["shipments"]],
         "invoices": [[item["number"], item["amount"]] for item in order["invoices"]],
         "totals": [row[:4] for row in order_totals(order)],
+        "is_amendment_pending": order["pending"] is not None,
         "balance_due": amount_owed(order),
     }
 

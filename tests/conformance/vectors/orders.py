@@ -81,6 +81,55 @@ def make_shipped() -> OrderThread:
     return make_accepted().from_seller("shipment", shipment=1, status="shipped")
 
 
+def list_amendment_cases() -> list[tuple[str, str, OrderThread, str]]:
+    """Return (name, description, thread, expected result). The order total is 15.00 + 9.50 + 5.90 = 30.40."""
+    accepted, issued = make_accepted(), {"issued_ms": NOW_MS}
+    discount = {"changes": [{"line": 0, "price": {"unit_price_minor": 250, "allowance_minor": 50}}]}
+    repricing = {"changes": [{"line": 0, "price": {"unit_price_minor": 240}}], "shipping": {"fee_minor": 490}}
+    rye = FLOUR | {"sku": "RYE", "quantity": 2}
+    proposed = accepted.from_seller("amend", changes=[{"line": 0, "quantity": 0}], additions=[rye], total_minor=2_040)
+    consent = {"amendment": proposed.last_id}
+    lapsed = proposed.from_buyer("cancel", lines=[[1, 1]])
+    invoiced = accepted.from_seller("invoice", number="R1", **issued)
+    refunded = invoiced.from_seller("amend", **discount, total_minor=2_740)
+    refunded = refunded.from_seller("credit_note", number="G1", invoice="R1", **issued)
+    canceled = refunded.from_buyer("cancel", lines=[[0, 2]]).from_seller(
+        "credit_note", number="G2", invoice="R1", **issued
+    )
+    repriced = invoiced.from_seller("amend", **repricing, total_minor=2_880)
+    repriced = repriced.from_seller("credit_note", number="G1", invoice="R1", **issued)
+    cheese = make_quoted(lines=[FLOUR | {"quantity": "0.35", "unit_price_minor": 2_490, "weight_tolerance_bp": 1_000}])
+    cheese = cheese.from_buyer("place_order", quote=cheese.last_id, shipping_method=1, total_minor=872)
+    cheese = cheese.from_seller("accept", number="2027-00001")
+
+    def weigh(thread: OrderThread, quantity: int | str, total_minor: int) -> OrderThread:
+        return thread.from_seller("amend", changes=[{"line": 0, "quantity": quantity}], total_minor=total_minor)
+
+    fee = accepted.from_seller("amend", shipping={"fee_minor": 591}, total_minor=3_041)
+    unknown = accepted.from_seller("amend", changes=[{"line": 2, "quantity": 1}], total_minor=0)
+    return [
+        ("discounted", "applies at once", accepted.from_seller("amend", **discount, total_minor=2_740), "ok"),
+        ("reweighed", "at the limit of the tolerance", weigh(cheese, "0.385", 959), "ok"),
+        ("reweighed twice", "the tolerance does not compound", weigh(weigh(cheese, "0.385", 959), "0.386", 961), "ok"),
+        ("higher shipping fee", "waits for consent", fee, "ok"),
+        ("substitute proposed", "waits for consent, although it is cheaper", proposed, "ok"),
+        ("substitute accepted", "by the buyer", proposed.from_buyer("accept_amendment", **consent), "ok"),
+        ("substitute withdrawn", "by the seller", proposed.from_seller("reject_amendment", **consent), "ok"),
+        ("discount credited", "after the invoice", refunded, "ok"),
+        ("discounted goods credited", "less their allowance", canceled, "ok"),
+        (
+            "repriced after invoicing",
+            "credited and invoiced again",
+            repriced.from_seller("invoice", number="R2", **issued),
+            "ok",
+        ),
+        ("amendment lapsed", "by a cancellation", lapsed.from_buyer("accept_amendment", **consent), "quote_mismatch"),
+        ("wrong amended total", "a cent more", weigh(cheese, "0.385", 960), "total_mismatch"),
+        ("shipped goods removed", "they must be returned", weigh(make_shipped(), 5, 2_790), "limit_exceeded"),
+        ("unknown line amended", "there are two", unknown, "out_of_range"),
+    ]
+
+
 def build_order_vectors() -> list[Vector]:
     vectors: list[Vector] = []
 
@@ -167,6 +216,9 @@ def build_order_vectors() -> list[Vector]:
         "it is in the history",
         make_ordered().from_buyer("place_order").from_seller("accept", number="1"),
     )
+
+    for case in list_amendment_cases():
+        add_case(*case)
 
     def add_rejected(name: str, description: str, expect: str, thread: OrderThread) -> None:
         add_case(name, description, thread, expect)
@@ -294,6 +346,9 @@ def build_order_vectors() -> list[Vector]:
         vectors.append(make_vector(name, description, "order_total", lines=lines, shipping_method=method))
 
     add_total("two rates", "and a fee", [FLOUR, SOAP], SHIPPING)
+    add_total(
+        "allowances", "limited to the line", [FLOUR | {"allowance_minor": "0.25"}, SOAP | {"allowance_minor": 999}]
+    )
     add_total("no rate", "no tax rate is stated", [{"quantity": 3, "unit_price_minor": 199}], PICKUP)
     add_total("half a cent", "rounds up", [{"quantity": 1, "unit_price_minor": 1, "tax_bp": 10_000}])
     tenths = {"quantity": 1, "unit_price_minor": 10, "tax_bp": 500, "tax_included": False}

@@ -1,4 +1,4 @@
-"""Lines, tax, invoices, credit notes and the co-op's fee add up under any sequence of events."""
+"""Lines, tax, invoices, credit notes, payments and the co-op's fee add up under any sequence of events."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ from hypothesis import strategies as st
 
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.orders import reducer
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders import amendments, invoices, reducer
+from coopnode.protocol.orders.models import get_price
+from coopnode.protocol.orders.totals import OrderTotal
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
 from tests.conformance.adapters.orders import order_to_json
@@ -26,17 +27,19 @@ from tests.unit.protocol.orders.strategies import QUOTE_LINES, SHIPPING_METHODS
 from tests.unit.protocol.orders.test_totals import assert_follows_en_16931
 
 FEE_BP = 150
+AMENDMENTS = ("add", "substitute", "reweigh", "reprice", "discount", "discount", "shipping_fee")
+OTHER_EVENTS = ("cancel", "shipment", "receive_return", "confirm_payment", "refund", *("invoice", "credit_note") * 3)
 STEPS = st.lists(
     st.tuples(
-        st.sampled_from(["cancel", "shipment", "receive_return", "invoice", "invoice", "credit_note", "credit_note"]),
+        st.sampled_from(AMENDMENTS + OTHER_EVENTS),
         st.integers(0, 7),
-        st.sampled_from([None, 1, 7, 33, 50]),
+        st.sampled_from([None, None, 1, 7, 33, 50, 105, 150]),
         st.booleans(),
     ),
-    min_size=3,
+    min_size=5,
     max_size=16,
 )
-"""(event, line, percentage of the line or None for everything, whether a document includes shipping)"""
+"""(step, line, a percentage or None for everything, whether a document includes shipping or the buyer consents)"""
 
 
 def try_event(harness: OrderHarness, event: str, **fields: Any) -> None:
@@ -51,52 +54,94 @@ def try_event(harness: OrderHarness, event: str, **fields: Any) -> None:
         harness.send(OrderSide.SELLER, event, **fields)
 
 
-def compute_goods_net(order: OrderState) -> int:
-    """Return the net price of the goods that the buyer keeps, in exact fractions."""
-    sums: dict[tuple[reference.Tax, bool], int] = {}
-    for line in order.lines:
-        if not line.quoted.get("deposit"):
-            key = reference.tax_of(dict(line.quoted)), line.quoted["tax_included"]
-            kept = line.accepted - line.canceled - line.returned
-            sums[key] = sums.get(key, 0) + reference.line_amount(dict(line.quoted), kept)
-    return sum(
-        reference.round_half_up(amount / (1 + rate)) if is_gross else amount
-        for ((_, rate), is_gross), amount in sums.items()
-    )
+def scale(value: int | str | Decimal, percent: int) -> int | str:
+    return encode_decimal(round(Decimal(value) * percent / 100, 3))
+
+
+def try_amendment(harness: OrderHarness, step: str, number: int, percent: int, consents: bool) -> None:
+    line = harness.order.lines[number]
+    price, addition = get_price(line.quoted), {**line.quoted, "sku": "B", "weight_tolerance_bp": 1_000}
+    changed = scale(price["unit_price_minor"], percent)
+    bodies: dict[str, dict[str, Any]] = {
+        "add": {"additions": [addition]},
+        "substitute": {"additions": [addition], "changes": [{"line": number, "quantity": 0}]},
+        "reweigh": {"changes": [{"line": number, "quantity": scale(line.supplied, percent)}]},
+        "reprice": {"changes": [{"line": number, "price": price | {"unit_price_minor": changed}}]},
+        "discount": {"changes": [{"line": number, "price": price | {"allowance_minor": changed}}]},
+        "shipping_fee": {"shipping": {"fee_minor": 7 * (percent - 1), "tax_included": number % 2 == 0}},
+    }
+    with suppress(ProtocolError):
+        total_minor = amendments.preview_amendment(harness.order, bodies[step]).total.total_minor
+        try_event(harness, "amend", **bodies[step], total_minor=total_minor)
+    if consents and (pending := harness.order.pending_amendment):
+        assert harness.send(OrderSide.BUYER, "accept_amendment", amendment=pending.message_id) is None
+
+
+def run_step(harness: OrderHarness, step: str, choice: int, percent: int | None, flag: bool) -> None:
+    order = harness.order
+    number, fields = choice % len(order.lines), dict[str, Any]()
+    if step in AMENDMENTS:
+        try_amendment(harness, step, number, percent or 100, flag)
+        return
+    if step in ("confirm_payment", "refund"):
+        fields["amount_minor"] = order.total.total_minor * (percent or 100) // 100
+    elif percent is not None:
+        fields = {"lines": [[number, scale(order.lines[number].supplied, percent)]], "includes_shipping": flag}
+    if step == "credit_note" and order.invoices:
+        fields["invoice"] = order.invoices[choice % len(order.invoices)].number
+    try_event(harness, step, **fields)
+
+
+def compute_goods_net(expected: reference.Order) -> int:
+    """Return the net price of the goods that the buyer keeps, according to the reference implementation."""
+    kept = zip((line["quoted"] for line in expected["lines"]), reference.effective_quantities(expected), strict=True)
+    return sum(row[2] for row in reference.compute_totals([item for item in kept if "deposit" not in item[0]], None))
 
 
 @FAST_SETTINGS
 @given(QUOTE_LINES, SHIPPING_METHODS, STEPS)
-def test_documents_and_fee_add_up(
+def test_documents_payments_and_fee_add_up(
     lines: list[dict[str, Any]], method: dict[str, Any], steps: list[tuple[str, int, int | None, bool]]
 ) -> None:
-    harness = OrderHarness()
-    harness.place_order(lines, method)
-    for event, choice, percent, includes_shipping in steps:
-        fields: dict[str, Any] = {"includes_shipping": includes_shipping}
-        if percent is not None:
-            number = choice % len(lines)
-            quantity = round(Decimal(lines[number]["quantity"]) * percent / 100, 3)
-            fields["lines"] = [[number, encode_decimal(quantity)]]
-        if event == "credit_note" and (invoices := harness.order.invoices):
-            fields["invoice"] = invoices[choice % len(invoices)].number
-        try_event(harness, event, **fields)
+    """The expected values come from the reference implementation, which computes in exact fractions."""
+    harness, issued = OrderHarness(), dict[str, OrderTotal]()
+    harness.place_order([line | {"weight_tolerance_bp": 1_000} for line in lines], method)
+    for step in steps:
+        run_step(harness, *step)
+        for document in (*harness.order.invoices, *harness.order.credit_notes):
+            assert issued.setdefault(document.number, document.total) == document.total
+    while outdated := invoices.list_invoices_to_credit(harness.order):
+        number = str(len(harness.messages))
+        assert (
+            harness.send(OrderSide.SELLER, "credit_note", invoice=outdated[0].number, number=number, issued_ms=1)
+            is None
+        )
     for event in ("shipment", "complete", "invoice"):
         try_event(harness, event)
-    for invoice in harness.order.invoices:
-        try_event(harness, "credit_note", invoice=invoice.number)
+    balance_minor = harness.order.balance_due_minor
+    try_event(harness, "confirm_payment" if balance_minor > 0 else "refund", amount_minor=abs(balance_minor))
 
     order = harness.order
-    expected, _ = reference.reduce_order([parse_message(message.signed.to_bytes()) for message in harness.messages])
+    expected, reasons = reference.reduce_order([parse_message(sent.signed.to_bytes()) for sent in harness.messages])
+    assert not any(reasons)
     assert order_to_json(order) == reference.order_to_json(expected)
-    assert order.invoiced_minor == order.total.total_minor
-    documents = [document.total for document in (*order.invoices, *order.credit_notes)]
-    for total in documents:
+    total_minor = reference.grand_total(reference.order_totals(expected))
+    assert order.invoiced_minor == sum(payment.amount_minor for payment in order.payments) == total_minor
+    documents = [(1, invoice.total) for invoice in order.invoices] + [(-1, note.total) for note in order.credit_notes]
+    for _, total in documents:
         assert_follows_en_16931(total)
-        assert total.total_minor >= 0
+        assert total.gross_minor >= 0
         assert abs(total.rounding_minor) <= 3 * (len(total.lines) + len(total.shipping))
-    recognized = sales.derive_order_sales(bytes(16), harness.order, lambda _: FEE_BP, 2**53)
-    net_minor = compute_goods_net(order)
+    for category, rate_bp, _, tax_minor, _ in reference.order_totals(expected):
+        parts = [
+            sign * part.tax_minor
+            for sign, total in documents
+            for part in total.subtotals
+            if (part.tax.category, encode_decimal(part.tax.rate_bp)) == (category, rate_bp)
+        ]
+        assert abs(sum(parts) - tax_minor) <= 2 * len(parts), "each document rounds its own tax"
+    recognized = sales.derive_order_sales(bytes(16), order, lambda _: FEE_BP, 2**53)
+    net_minor = compute_goods_net(expected)
     assert sum(sale.net_minor for sale in recognized) == net_minor
     assert sum(sale.fee_minor for sale in recognized) == reference.round_half_up(Fraction(net_minor * FEE_BP, 10_000))
 

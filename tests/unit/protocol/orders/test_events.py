@@ -32,6 +32,9 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "until_ms": 1,
     },
     OrderEventKind.ACCEPT: {"number": "1"},
+    OrderEventKind.AMEND: {"total_minor": 1_500},
+    OrderEventKind.ACCEPT_AMENDMENT: {"amendment": bytes(32)},
+    OrderEventKind.REJECT_AMENDMENT: {"amendment": bytes(32)},
     OrderEventKind.REJECT: {"reason": "Sold out"},
     OrderEventKind.SHIPMENT: {"shipment": 1, "status": "shipped"},
     OrderEventKind.RECEIVE_RETURN: {"lines": LINES},
@@ -177,7 +180,20 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.RECEIVE: {"lines": LINES, "shipment": 1, "text": "Hello"},
     OrderEventKind.REQUEST_RETURN: {"reason": "Wet"},
-    OrderEventKind.RECEIVE_RETURN: {"text": "Hello"},
+    OrderEventKind.RECEIVE_RETURN: {"restock": False, "text": "Hello"},
+    OrderEventKind.AMEND: {
+        "additions": [LINE],
+        "changes": [
+            {
+                "line": 0,
+                "price": {"unit_price_minor": 1, "allowance_minor": 1, "allowance_reason": "Wet"},
+                "quantity": 0,
+            }
+        ],
+        "reason": "Wet",
+        "shipping": {"fee_minor": 1, "tax_included": False},
+    },
+    OrderEventKind.REJECT_AMENDMENT: {"text": "Hello"},
     OrderEventKind.INVOICE: {
         "account": {"name": "Mill", "iban": "DE02120300000000202051", "bic": "BYLADEM1001", "reference": "R1"},
         "includes_shipping": True,

@@ -8,11 +8,9 @@ from typing import Any
 
 import pytest
 from hypothesis import given
-from hypothesis import strategies as st
 
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.totals import (
-    OrderAllowance,
     OrderTotal,
     PricedItem,
     TaxCategory,
@@ -89,9 +87,9 @@ def test_shipping_without_goods_has_unknown_tax() -> None:
     assert compute_total([], {"fee_minor": 100}).shipping[0].tax.category is TaxCategory.UNKNOWN
 
 
-def test_allowance_is_split_over_the_basis() -> None:
-    total = compute_total([], allowances=[OrderAllowance(300, "Dent")], basis=[(make_line(1_190, 1_900), 2)])
-    assert (total.allowances_net_minor, total.tax_minor, total.total_minor) == (252, -48, -300)
+def test_allowance_is_per_unit_and_includes_tax() -> None:
+    total = compute_total([(make_line(1_000, 1_900, tax_included=False, allowance_minor=150), 2)])
+    assert (total.lines_net_minor, total.allowances_net_minor, total.total_minor) == (2_000, 252, 2_080)
 
 
 def test_deposit_is_not_part_of_the_goods() -> None:
@@ -139,13 +137,9 @@ def test_total_matches_the_reference(lines: list[dict[str, Any]], method: dict[s
 
 
 @FAST_SETTINGS
-@given(QUOTE_LINES, SHIPPING_METHODS, st.integers(0, 100))
-def test_gross_allowance_lowers_the_total_by_its_amount(
-    lines: list[dict[str, Any]], method: dict[str, Any], percent: int
-) -> None:
-    items = list_quoted_lines(lines)
-    full = compute_total(items, method)
-    amount_minor = full.goods_net_minor * percent // 100
-    total = compute_total(items, method, allowances=[OrderAllowance(amount_minor)])
-    assert total.total_minor == full.total_minor - amount_minor
+@given(QUOTE_LINES)
+def test_allowances_never_exceed_the_goods(lines: list[dict[str, Any]]) -> None:
+    goods = [line | {"allowance_minor": 10**9} for line in lines if "deposit" not in line]
+    total = compute_total(list_quoted_lines(goods))
+    assert (total.total_minor, total.net_minor, total.tax_minor) == (0, 0, 0)
     assert_follows_en_16931(total)

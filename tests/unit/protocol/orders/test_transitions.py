@@ -30,7 +30,7 @@ def test_only_listed_transitions_are_allowed(side: OrderSide, event: OrderEventK
 def test_every_event_belongs_to_a_party() -> None:
     assert {event for _, event in TRANSITIONS} == set(OrderEventKind)
     both = {event for event in OrderEventKind if all((side, event) in TRANSITIONS for side in OrderSide)}
-    assert both == {OrderEventKind.CANCEL, OrderEventKind.COMMENT}
+    assert both == {OrderEventKind.CANCEL, OrderEventKind.REJECT_AMENDMENT, OrderEventKind.COMMENT}
 
 
 def test_order_starts_with_buyers_quote_request() -> None:
