@@ -89,7 +89,8 @@ def test_leader_cannot_evict_a_member_by_ignoring_heartbeats(
     advance_time(net, 8)
     assert any(block.fields["actions"] == forged for block in get_sent_statements(net, BLOCK))
     open_poll(net, window_ms=3_600_000)
-    assert (len(get_coop_state(net).polls), get_teller_ids(net)) == (1, set(state.tellers))
+    # An evicted member would be back by now, so the tellers alone prove nothing. Their epoch must not have changed.
+    assert (len(get_coop_state(net).polls), get_coop_state(net).teller_epoch) == (1, state.teller_epoch)
 
 
 def test_outage_of_all_nodes_evicts_nobody(net: InMemoryCoop) -> None:
