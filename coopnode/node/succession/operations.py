@@ -6,6 +6,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
+from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
@@ -20,6 +21,7 @@ from coopnode.node.succession.rpc_schemas import (
     PredecessorFileList,
 )
 from coopnode.p2p import join
+from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, parameters
 from coopnode.protocol.governance.blocks import CoopGenesis
@@ -71,9 +73,29 @@ def join_successor(
         membership.roster.is_member(founder.member_id) for founder in genesis.founders
     ):
         raise InvalidInputError("'{name}' was not founded by a member of your co-op.", name=genesis.name)
+    if not all(_has_signed_with_current_key(founder, genesis, membership) for founder in genesis.founders):
+        raise InvalidInputError(
+            "'{name}' was not signed with its founder's current key, so it may have been created with a stolen one. "
+            "Ask the founder in person. Nothing has changed.",
+            name=genesis.name,
+        )
     if invitation.statement.fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The invitation has expired. Ask for a new one.")
     return _schedule(tx, context, genesis, invitation)
+
+
+def _has_signed_with_current_key(founder: MemberIdentity, genesis: CoopGenesis, membership: CoopMembership) -> bool:
+    """Return whether a founder whom this co-op knows signed with their latest key, which may be new to this node."""
+    entry = membership.roster.members.get(founder.member_id)
+    if entry is None:
+        return True
+    known = membership.identities[founder.member_id]
+    try:
+        identity = resolve_identity([*known.log, *known.branches, *founder.log], founder.member_id, entry.identity_id)
+        blocks.verify_founder_key(genesis, founder.member_id, identity.current.key)
+    except ProtocolError:
+        return False
+    return not identity.is_frozen
 
 
 def _check_can_move(context: NodeContext) -> None:

@@ -192,6 +192,16 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
     )
 
 
+def verify_founder_key(genesis: CoopGenesis, member_id: bytes, key: bytes) -> None:
+    """Raise ProtocolError (bad_signature) unless the founder `member_id` signed the genesis with `key`.
+
+    `verify_genesis` also accepts a key that the founder has replaced, since it knows only the history in the bundle.
+    """
+    body, signatures, _ = decode(genesis.bundle, MAX_MESSAGE_BYTES)
+    index = [founder.member_id for founder in genesis.founders].index(member_id)
+    signing.verify_object(SignedObject(signatures[index], body), GENESIS_DOMAIN, genesis.coop_id, key)
+
+
 def _verify_founder_signature(signed: SignedObject, coop_id: bytes, founder: MemberIdentity) -> None:
     """Accept the founder's first or latest key. Someone who rotated keys before founding no longer has the first."""
     try:

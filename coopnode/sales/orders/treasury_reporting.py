@@ -15,6 +15,7 @@ from coopnode.governance import parameter_history
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
@@ -46,12 +47,24 @@ def check_message_date(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def save_sales(mailbox: MessageBox, thread_id: bytes, thread_sales: Iterable[RecognizedSale]) -> None:
     """Store the sales derived from one order's or commission's messages, from this member's point of view."""
-    genesis = mailbox.context.require_membership().genesis
-    since_ms = genesis.time_ms if genesis.predecessors else 0  # earlier sales belong to the predecessor's treasury
-    mailbox.tx.treasury_sales.set_order_sales(
-        thread_id,
-        [_to_sale_row(sale, thread_id, mailbox.context.member_id) for sale in thread_sales if sale.at_ms >= since_ms],
+    membership, table = mailbox.context.require_membership(), mailbox.tx.treasury_sales
+    if membership.genesis.predecessors:
+        stored_ids = table.list_sale_ids(thread_id)  # These stay if a reinstatement changes the seller's `since_ms`.
+        thread_sales = [
+            sale for sale in thread_sales if sale.sale_id in stored_ids or _is_after_admission(sale, membership.roster)
+        ]
+    table.set_order_sales(
+        thread_id, [_to_sale_row(sale, thread_id, mailbox.context.member_id) for sale in thread_sales]
     )
+
+
+def _is_after_admission(sale: RecognizedSale, state: CoopState) -> bool:
+    """Return whether the seller had joined this successor co-op. Earlier sales belong to the predecessor's treasury.
+
+    Seller and buyer move at different times, so both go by the roster.
+    """
+    seller = state.members.get(sale.seller)
+    return seller is not None and sale.at_ms >= seller.since_ms
 
 
 def publish_accounts(mailbox: MessageBox) -> None:

@@ -42,14 +42,16 @@ class TreasurySaleTable:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
 
+    def list_sale_ids(self, thread_id: bytes) -> set[bytes]:
+        """Return the IDs of the sales recorded for one order."""
+        return {row[0] for row in self._db.execute("SELECT sale_id FROM treasury_sales WHERE thread = ?", (thread_id,))}
+
     def set_order_sales(self, thread_id: bytes, sales: Iterable[TreasurySaleRow]) -> None:
         """Replace the sales recorded for one order. Rows whose sale ID is unchanged only get their group buy fees
         updated.
         """
         rows = {sale.sale_id: sale for sale in sales}
-        stored_ids = {
-            row[0] for row in self._db.execute("SELECT sale_id FROM treasury_sales WHERE thread = ?", (thread_id,))
-        }
+        stored_ids = self.list_sale_ids(thread_id)
         self._db.executemany(
             "UPDATE treasury_sales SET thread = ?, published = 0 WHERE sale_id = ?",
             [(_REMOVED, sale_id) for sale_id in sorted(stored_ids - rows.keys())],

@@ -41,6 +41,14 @@ def test_genesis_signed_by_all_founders_is_accepted(number: int) -> None:
     assert genesis.bundle == bundle
 
 
+def test_founder_key_is_checked_against_that_founders_signature() -> None:
+    genesis = blocks.verify_genesis(BUNDLE, COOP_ID)
+    first, second = genesis.founders[:2]
+    blocks.verify_founder_key(genesis, second.member_id, second.current.key)
+    with raises_rejection(RejectionReason.BAD_SIGNATURE):
+        blocks.verify_founder_key(genesis, second.member_id, first.current.key)
+
+
 def test_coop_id_is_genesis_hash_regardless_of_founder_order() -> None:
     assert make_genesis(MEMBERS[::-1]) == (BUNDLE, COOP_ID)
     assert hashlib.sha256(decode(BUNDLE, MIB)[0]).digest() == COOP_ID
