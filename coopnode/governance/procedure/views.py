@@ -59,6 +59,8 @@ def serialize_procedure(
 def _iter_notes(governance: GovernanceView, poll: PollState, member_id: bytes, is_running: bool) -> Iterator[str]:
     if interest := history.describe_interest(poll):
         yield interest(governance.get_member_name).translate()
+    elif poll.question.min_yes > 1:
+        yield _("Passing needs at least two yes votes.")
     if not is_running:
         return
     if holder_id := dict(poll.proxies).get(member_id):

@@ -134,7 +134,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
         choices=("yes", "no"),
     ),
     "max_proxies": PolicyParameter(2, "number of proxies that one member can hold (0 for no proxy voting)", 0, 10),
-    "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
+    "attesters": PolicyParameter(0, "how many members must confirm that an applicant meets each criterion", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
     "poll_extension_ms": PolicyParameter(
         DAY_MS,
@@ -159,10 +159,10 @@ PARAMETERS: dict[str, PolicyParameter] = {
         366 * DAY_MS,
     ),
     "teller_silence_ms": PolicyParameter(
-        7 * DAY_MS, "time without a heartbeat after which a member cannot be a teller", 4 * SECOND_MS, 366 * DAY_MS
+        7 * DAY_MS, "how long a node can be offline before its member cannot be a teller", 4 * SECOND_MS, 366 * DAY_MS
     ),
     "member_silence_ms": PolicyParameter(
-        30 * DAY_MS, "time without a heartbeat after which a member becomes dormant", 4 * SECOND_MS, 3_660 * DAY_MS
+        30 * DAY_MS, "how long a node can be offline before its member becomes dormant", 4 * SECOND_MS, 3_660 * DAY_MS
     ),
     "ballot_grace_ms": PolicyParameter(
         30 * SECOND_MS, "time after a poll closes for ballots to reach all tellers before they are listed", 0, DAY_MS

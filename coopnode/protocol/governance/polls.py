@@ -23,6 +23,10 @@ from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion
 from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 
+_TWO_VOTE_EFFECTS = frozenset({"suspend", "expel", "recall", "spend"})
+"""No member can remove another or spend money on a single vote. This does not depend on who is recused, because the
+subject may be dormant and the proposer may conceal the payee."""
+
 
 class PollResult(StrEnum):
     """How a poll ended."""
@@ -133,8 +137,7 @@ class PollState:
             self.rule.threshold,
             self.low,
             self.high,
-            # No member can remove another, or be paid, on the strength of a single vote.
-            min_yes=1 if self.interested_id is None else min(2, len(self.voters)),
+            min_yes=min(2, len(self.voters)) if self.effect["kind"] in _TWO_VOTE_EFFECTS else 1,
             accepted=accepted,
         )
 

@@ -53,7 +53,8 @@ def record_proxy(statement: SignedStatement, state: CoopState) -> CoopState:
         if not state.time_ms < until_ms <= state.time_ms + MAX_PROXY_MS:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a proxy must end within the next 366 days")
     entry = ProxyEntry(holder_id, state.time_ms, until_ms, *statement.order)
-    return replace(state, proxies={**state.proxies, giver_id: entry})
+    # Only members know the signature, and every node derives the same salt from it.
+    return replace(state, proxies={**state.proxies, giver_id: entry}, proxy_salt=statement.signed.signature[:16])
 
 
 def _check_holder(giver_id: bytes, holder_id: bytes, state: CoopState) -> None:

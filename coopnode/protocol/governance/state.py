@@ -40,7 +40,8 @@ CURRENT_STATUSES = frozenset({ACTIVE, NEWCOMER, ASSOCIATE, DORMANT})
 
 MAX_MEMBERS_ALL_TELLERS = 6
 TELLER_SEATS = (4, 7, 10, 13)
-ABSENCES_KEY = b"absences"
+ABSENCES_KEY, PROXIES_KEY = b"absences", b"proxies"
+"""Each is a single salted entry, because a key per member would show outsiders whom it concerns."""
 
 
 @dataclass(frozen=True)
@@ -232,10 +233,12 @@ class CoopState:
     """(member ID, office) -> the times at which the member resigned from it."""
     absence_salt: bytes = field(default=b"", compare=False)
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
+    proxy_salt: bytes = field(default=b"", compare=False)
+    """Does the same for who gave a proxy to whom."""
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
-        default=StateHashCache(({},) * 10, incremental_trie.EMPTY_TRIE), compare=False, repr=False
+        default=StateHashCache(({},) * 9, incremental_trie.EMPTY_TRIE), compare=False, repr=False
     )
     """Hashes of this state or an ancestor, so that unchanged entries are not hashed again."""
 
@@ -386,7 +389,7 @@ class CoopState:
                     changes[entry[: trie.HASH_BYTES]] = entry
             for key in previous.keys() - current.keys():
                 changes[trie.make_entry(*encode_row(key, previous[key]))[: trie.HASH_BYTES]] = None
-        changes[hashlib.sha256(ABSENCES_KEY).digest()] = None
+        changes.update((hashlib.sha256(key).digest(), None) for key in (ABSENCES_KEY, PROXIES_KEY))
         for row in self._iter_single_rows():
             entry = trie.make_entry(*row)
             changes[entry[: trie.HASH_BYTES]] = entry
@@ -406,6 +409,9 @@ class CoopState:
         yield b"tellers", encode([self.teller_epoch, list(self.tellers), list(self.elected), self.elected_until_ms])
         if self.members.absences:
             yield ABSENCES_KEY, encode([self.absence_salt, self.members.absences])
+        if self.proxies:
+            rows = [[giver_id, *entry] for giver_id, entry in sorted(self.proxies.items())]
+            yield PROXIES_KEY, encode([self.proxy_salt, rows])
 
 
 _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
@@ -423,7 +429,6 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
         encode([[entry.attester_id, entry.until_ms] for entry in attestations]),
     ),
     "invitation_uses": lambda invitation, uses: (b"invitation/" + invitation, encode(uses)),
-    "proxies": lambda giver_id, entry: (b"proxy/" + giver_id, encode(list(entry))),
     "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
 }
 """State attribute -> function that encodes one of its items as a (key, value) entry."""

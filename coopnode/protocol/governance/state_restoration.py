@@ -23,6 +23,7 @@ from coopnode.protocol.governance.revisions import parse_revisions, revise_propo
 from coopnode.protocol.governance.secret_ballots.progress import parse_progress
 from coopnode.protocol.governance.state import (
     ABSENCES_KEY,
+    PROXIES_KEY,
     AttestationEntry,
     CoopState,
     MemberEntry,
@@ -41,7 +42,6 @@ ENTRY_KINDS = (
     "office",
     "attested",
     "invitation",
-    "proxy",
     "resigned",
 )
 
@@ -85,6 +85,7 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")
     absence_salt, packed = values.pop(ABSENCES_KEY, (b"", b""))
     absences = dict(struct.iter_unpack(f">{MEMBER_ID_BYTES}sQ", packed))
+    proxy_salt, proxy_rows = values.pop(PROXIES_KEY, (b"", ()))
     for key, value in values.items():
         kind, _, rest = key.partition(b"/")
         by_kind[kind.decode()][rest] = value
@@ -115,12 +116,13 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
             for key, value in by_kind["attested"].items()
         },
         invitation_uses=by_kind["invitation"],
-        proxies={key: ProxyEntry(*value) for key, value in by_kind["proxy"].items()},
+        proxies={giver_id: ProxyEntry(*entry) for giver_id, *entry in proxy_rows},
         resignations={
             (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
             for key, value in by_kind["resigned"].items()
         },
         absence_salt=absence_salt,
+        proxy_salt=proxy_salt,
     )
 
 

@@ -126,6 +126,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         for option, candidate in enumerate(proposal["effect"].get("candidates", []))
         if [candidate, True] in poll["revisions"][6]
     ]
+    needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "expel", "recall")
     return {
         "method": proposal["method"],
         "options": len(proposal["options"]),
@@ -134,7 +135,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         "threshold": poll["rule"][3],
         "low": poll["bounds"][0],
         "high": poll["bounds"][1],
-        "min_yes": 2 if poll["interested"] is not None and len(get_voters(poll)) > 1 else 1,
+        "min_yes": 2 if needs_two and len(get_voters(poll)) > 1 else 1,
         "accepted": accepted if proposal["effect"]["kind"] == "elect" else None,
     }
 

@@ -151,6 +151,7 @@ def give_proxy(state: ReferenceState, statement: Statement) -> None:
         require(sum(pair[1] == holder for pair in others) < state.get_number("max_proxies"), "bad_action")
         require(0 < statement["until_ms"] - state.time_ms <= 366 * DAY, "out_of_range")
     state.proxies[giver] = [holder, state.time_ms, statement["until_ms"], *statement["order"]]
+    state.proxy_salt = statement["data"][:16]
 
 
 def update_proxies(state: ReferenceState) -> None:

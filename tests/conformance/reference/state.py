@@ -186,7 +186,7 @@ class ReferenceState:
         self.teller_epoch = 0
         self.elected: list[bytes] = []
         self.elected_until = 0
-        self.absence_salt = b""
+        self.absence_salt = self.proxy_salt = b""
         self.members: dict[bytes, StateRow] = {}
         self.policy: dict[str, list[Any]] = {}
         self.charter: dict[str, list[Any]] = {}
@@ -230,7 +230,8 @@ class ReferenceState:
             if authors:
                 out[b"attested/" + about + criterion.encode()] = [[item, authors[item]] for item in sorted(authors)]
         out |= {b"invitation/" + item: number for item, number in self.uses.items()}
-        out |= {b"proxy/" + giver: value for giver, value in self.proxies.items()}
+        if self.proxies:
+            out[b"proxies"] = [self.proxy_salt, [[giver, *self.proxies[giver]] for giver in sorted(self.proxies)]]
         out |= {b"resigned/" + seat: times for seat, times in self.resigned.items()}
         out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
@@ -263,8 +264,8 @@ class ReferenceState:
                     self.attested[rest[:20], rest[20:].decode()] = dict(value)
                 case b"invitation":
                     self.uses[rest] = value
-                case b"proxy":
-                    self.proxies[rest] = value
+                case b"proxies":
+                    self.proxy_salt, self.proxies = value[0], {row[0]: row[1:] for row in value[1]}
                 case b"resigned":
                     self.resigned[rest] = value
                 case b"poll":

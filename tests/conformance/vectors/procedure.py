@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from fractions import Fraction
 from functools import partial
 from typing import Any
 
@@ -71,6 +72,22 @@ def build_opening_vectors() -> list[Vector]:
     add("subject without a vote", "nobody is recused", make_proposal(make_member_effect("expel", "fred")))
     pair = BASE_STATE.with_changes(*(make_member_entry(name, "left") for name in ("cleo", "dora")))
     add("subject, two members", "is not recused", expulsion, pair)
+    return vectors
+
+
+def build_single_vote_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    for name, description, effect in (
+        ("resolution", "passes", {"kind": "resolve"}),
+        ("spending without a payee", "two are needed", {key: SPEND[key] for key in SPEND if key != "payee"}),
+        ("expulsion of a dormant member", "two are needed", make_member_effect("expel", "fred")),
+    ):
+        poll = make_poll(make_proposal(effect))
+        poll = replace(poll, rule=replace(poll.rule, quorum=Fraction(0)), extension_ms=0)
+        ballot = parse_statement(COOP.sign_statement("ballot", "anna", {"proposal": poll.poll_id, "choice": "yes"}))
+        count = poll_lifecycle.build_count_action(poll, [(make_member_id("anna"), bytes(32))], [ballot])
+        fixture = BASE_STATE.with_polls(poll)
+        add_case(vectors, f"one yes, {name}", description, "ok", count, fixture=fixture, at_ms=poll.closes_at_ms)
     return vectors
 
 
@@ -166,4 +183,10 @@ def build_proxy_vectors() -> list[Vector]:
 
 
 def build_procedure_vectors() -> list[Vector]:
-    return [*build_opening_vectors(), *build_amendment_vectors(), *build_election_vectors(), *build_proxy_vectors()]
+    return [
+        *build_opening_vectors(),
+        *build_single_vote_vectors(),
+        *build_amendment_vectors(),
+        *build_election_vectors(),
+        *build_proxy_vectors(),
+    ]

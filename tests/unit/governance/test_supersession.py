@@ -15,7 +15,7 @@ LONG_MS = 10**9
 def decide(net: InMemoryCoop, choice: Any = "yes", *, seats: int = 0, **effect: Any) -> str:
     poll = open_poll(net, effect=effect, seats=seats, window_ms=2_000)
     cast_ballots(net, poll, anna=choice)
-    if get_coop_state(net).polls[bytes.fromhex(poll)].interested_id:  # Such a decision needs two votes.
+    if get_coop_state(net).polls[bytes.fromhex(poll)].question.min_yes > 1:
         cast_ballots(net, poll, carl=choice)
     advance_time(net, 3)
     return poll

@@ -22,6 +22,7 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.rpc_schemas import LeaveCoop
+from coopnode.governance.procedure.rpc_schemas import AmendProposal, GiveProxy
 from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, ConcludeProposal, GetProposal
 from coopnode.p2p import join, peer_client
 from coopnode.p2p.dialer_proof import AUTH_SCHEME, identify_dialer
@@ -46,7 +47,7 @@ from tests.unit.web.shop.test_catalog import parse_page
 
 LONG_MS = 3_600_000
 PUBLIC_STATEMENT_KINDS = {statements.FINAL, statements.RECONVENE, statements.CONTACT}
-NAMING_FIELDS = {"ballots", "voted", "absent", "absent_since_ms", "comments", "seconders"}
+NAMING_FIELDS = {"ballots", "voted", "represented", "absent", "absent_since_ms", "comments", "seconders"}
 """Fields of the API that say who did what."""
 
 
@@ -75,24 +76,35 @@ class PlantedCoop:
         return poll
 
     def list_secrets(self) -> set[bytes]:
-        """Return the markers, the signatures of all members-only statements, and the IDs of all ballots."""
+        """Return the markers, the signatures of all members-only statements, the IDs of all ballots and the salts."""
         sent = get_sent_statements(self.net, *statements.STATEMENT_SCHEMAS.keys() - PUBLIC_STATEMENT_KINDS)
         return {
             *(marker.encode() for marker in self.markers),
             *(statement.signed.signature for statement in sent),
             *(statement.statement_id for statement in sent if statement.kind == statements.BALLOT),
+            *filter(None, [get_coop_state(self.net).proxy_salt]),
         }
 
     def get_id(self, name: str) -> str:
         return self.net[name].member_id.hex()
 
 
+def run_secret_election(coop: PlantedCoop) -> None:
+    effect = {"kind": "elect", "office": "board", "term_ms": LONG_MS, "candidates": [coop.get_id("bert")]}
+    poll = coop.propose("secret", effect, {}, method="approval", secret=True)
+    cast_ballots(coop.net, poll, anna="bert", bert="bert", carl="no", dora="bert", emil="bert")
+    advance_time(coop.net)
+    assert coop.net.run_operation("anna", rpc(GetProposal), proposal=poll)["secrecy"]["step"] == "done"
+
+
 @pytest.fixture
-def planted(net: InMemoryCoop) -> PlantedCoop:
+def planted(net: InMemoryCoop, request: pytest.FixtureRequest) -> PlantedCoop:
     net.create_coop("anna", "bert", "carl", "dora", "emil")
     coop = PlantedCoop(net)
     for name in net.members:
         net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+    if getattr(request, "param", "") == "secret poll":  # Only on request, because making its key is slow.
+        run_secret_election(coop)
     net.run_operation("emil", rpc(LeaveCoop), reason=coop.mark("leaving"))
     advance_time(net, 2)
     net.offline.add("emil")
@@ -107,8 +119,19 @@ def planted(net: InMemoryCoop) -> PlantedCoop:
     advance_time(net)
     net.run_operation("anna", rpc(ConcludeProposal), proposal=van, text=coop.mark("outcome"))
     coop.propose("open", {"kind": "expel", "member": coop.get_id("carl")}, {"bert": "no"}, window_ms=LONG_MS)
+    amended = coop.propose("amended", suspension, {}, opens="1h")
+    for name in ("anna", "bert"):  # The proposer's amendment is adopted, and the other stays pending.
+        net.run_operation(name, rpc(AmendProposal), proposal=amended, text=coop.mark("amendment"))
+    net.run_operation("bert", rpc(GiveProxy), holder=coop.get_id("anna"), duration_ms=9 * LONG_MS)
+    advance_time(net, 2)
     state = get_coop_state(net)
-    assert (len(state.current), len(state.active), len(state.polls), len(state.outcomes)) == (3, 2, 1, 3)
+    assert (len(state.current), len(state.active), len(state.polls), len(state.outcomes)) == (
+        3,
+        2,
+        2,
+        len(coop.polls) - 2,
+    )
+    assert (len(state.proxies), state.polls[bytes.fromhex(amended)].revisions.version) == (1, 1)
     return coop
 
 
@@ -178,6 +201,7 @@ def iter_filled_fields(value: Any) -> Iterator[str]:
             yield from iter_filled_fields(item)
 
 
+@pytest.mark.parametrize("planted", ["secret poll"], indirect=True)
 async def test_anonymous_crawl_finds_no_named_ballot_and_no_accusation(planted: PlantedCoop) -> None:
     async with serve_unlimited(planted.net) as node:
         paths = list_paths(create_runner(node.node).app, planted)
@@ -188,10 +212,11 @@ async def test_anonymous_crawl_finds_no_named_ballot_and_no_accusation(planted: 
     texts = {marker.encode() for marker in planted.markers if not marker.endswith("leaving")}
     assert find_secrets(texts, seen_by_member).keys() == texts
     assert b"Voted: " in seen_by_member["/minutes"]
+    assert b"bert gives anna a proxy" in seen_by_member["/minutes"]
     assert b'"title":"Expulsion of a member"' in public["events"]
 
     assert find_secrets(planted.list_secrets(), public) == {}
-    assert find_secrets([b"Voted: ", b"Did not vote: ", b"Individual votes<"], public) == {}
+    assert find_secrets([b"Voted: ", b"Did not vote: ", b"Individual votes<", b"a proxy until"], public) == {}
     for path, body in public.items():
         if body.startswith(b"{") and path.startswith("/api/v1/") and path.count(".") == 0 and "export" not in path:
             assert not NAMING_FIELDS.intersection(iter_filled_fields(json.loads(body))), path

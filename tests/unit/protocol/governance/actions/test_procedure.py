@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import polls, proxies, statements
+from coopnode.protocol.governance import polls, proxies, statements, visibility
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -151,6 +152,33 @@ def test_no_member_decides_alone(kind: str, size: int, votes: str, is_passed: bo
     assert len(poll.voters) == 2
     outcome = harness.state.outcomes.get(poll.poll_id)
     assert (outcome is None or outcome.result is PollResult.PASSED) is is_passed
+
+
+@pytest.mark.parametrize(("size", "votes", "is_passed"), [(3, "y-", False), (3, "yy", True), (2, "y", True)])
+@pytest.mark.parametrize("kind", ["expel", "spend"])
+def test_dormant_subject_or_unnamed_payee_also_needs_two_votes_if_there_are_two_voters(
+    kind: str, size: int, votes: str, is_passed: bool
+) -> None:
+    harness = make_coop(size, dormant_ms=1)
+    last = harness.state.active[-1]
+    for _ in range(2):
+        harness.decide_poll("resolve", "y" * (size - 1))
+    assert harness.state.members[last].status == DORMANT
+    effect = SPEND if kind == "spend" else {"member": last}
+    poll = harness.decide_poll(kind, votes, **effect)
+    outcome = harness.state.outcomes.get(poll.poll_id)
+    assert (outcome is None or outcome.result is PollResult.PASSED) is is_passed
+
+
+def test_outsiders_cannot_find_or_guess_who_gave_a_proxy() -> None:
+    harness = make_coop(3)
+    anna, bert, _ = get_members(harness)
+    action = harness.make_procedure_action(bert, "proxy", holder=anna.member_id, until_ms=harness.now_ms + DAY_MS)
+    state = harness.commit_block(action)
+    keys = [key for key, _ in visibility.redact_state(state) if bert.member_id in key]
+    assert keys == [b"member/" + bert.member_id]
+    salt, ((giver_id, holder_id, *_),) = unpack(dict(state.rows())[b"proxies"])
+    assert (salt, giver_id, holder_id) == (action["statement"][:16], bert.member_id, anna.member_id)
 
 
 def test_proxy_does_not_let_one_of_two_members_expel_the_other() -> None:
