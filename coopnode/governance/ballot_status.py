@@ -45,7 +45,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         if last_cast is None:
             return _build_status("not_cast", _("The final count includes no ballot from you."))
         text = _(
-            "Your ballot did not count: the final count in entry {block} of the minutes omits it.", block=summary.slot
+            "Your ballot did not count: the final count in block {block} of the minutes omits it.", block=summary.slot
         )
         return _build_status("not_counted", text, last_cast)
     if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
@@ -114,7 +114,7 @@ def _describe_counted(
     counted = next((ballot for ballot in archived if ballot.member_id == member_id), None)
     if counted is None and last_cast is not None and "earlier" in last_cast.fields:
         text = _(
-            "One of your ballots is included in the final count in entry {block} of the minutes. You changed your "
+            "One of your ballots is included in the final count in block {block} of the minutes. You changed your "
             "vote; run `coopnode minutes verify` to fetch the counted ballots and see which one.",
             block=slot,
         )
@@ -122,20 +122,20 @@ def _describe_counted(
     if counted is not None and last_cast is not None and counted.order < last_cast.order:
         if "election" in counted.fields:
             text = _(
-                "Your last change did not count. The final count in entry {block} of the minutes includes an earlier "
+                "Your last change did not count. The final count in block {block} of the minutes includes an earlier "
                 "ballot of yours.",
                 block=slot,
             )
             return _build_status("counted_earlier", text, counted, block=slot)
         fields = governance.get_fields(governance.require_proposal(poll_id))
         text = _(
-            "Your last change did not count. The final count in entry {block} of the minutes includes your earlier "
+            "Your last change did not count. The final count in block {block} of the minutes includes your earlier "
             "ballot: {choice}.",
             block=slot,
             choice=labels.format_choice(counted.fields["choice"], fields),
         )
         return _build_status("counted_earlier", text, counted, block=slot)
-    text = _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
+    text = _("Your ballot is included in the final count in block {block} of the minutes.", block=slot)
     return _build_status("counted", text, counted or last_cast, block=slot)
 
 

@@ -44,8 +44,8 @@ class BlockChange:
     """One change that a block made to the co-op's state, as shown in the minutes."""
 
     kind: str
-    """One of founded, opened, counted, enacted, ended, policy, rule, joined, member, fault, returned, office,
-    tellers, attested, recusal, trustees, or the kind of a procedural statement such as amendment.
+    """One of founded, succession, reconvened, opened, counted, enacted, ended, policy, rule, joined, member, fault,
+    returned, office, tellers, attested, recusal, trustees, or the kind of a procedural statement such as amendment.
     """
     phrase: Phrase
     poll: PollState | None = None
@@ -84,7 +84,7 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
         if poll_id not in before.polls:
             effect = poll.proposal.fields["effect"]
             opened = make_phrase(
-                "Poll opened: {title}, proposed by {member}{effect}. {number:,} eligible to vote, from "
+                "Poll scheduled: {title}, proposed by {member}{effect}. {number:,} eligible to vote, from "
                 "{opens} to {closes}.",
                 title=_quote_title(poll),
                 member=poll.proposal.member_id,

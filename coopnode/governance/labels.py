@@ -72,10 +72,15 @@ def join_members(members: Sequence[bytes]) -> Callable[[NameResolver], str]:
 
 
 def get_parameter_label(name: str) -> str:
-    """Return the label of a policy parameter, falling back to its quoted name."""
+    """Return the label of a policy parameter, falling back to its description or else its name, in quotes."""
     labels = {
         "fee_bp": _("the fee on members' sales"),
         "central_billing": _("whether members pay each other through the monthly statement"),
+        "delivery_split": _("how sellers share the cost of a combined delivery"),
+        "refund_basis": _("how the annual surplus is shared among the members"),
+        "reserve_bp": _("the share of the surplus that stays in the treasury"),
+        "show_sponsors": _("whether web pages name donors to the treasury"),
+        "publicity": _("who sees named ballots, discussion and proposals about a person in later votes"),
         "admission": _("who admits new members"),
         "seconders": _("the number of seconders a proposal needs"),
         "attesters": _("how many members must confirm that an applicant meets each criterion"),
@@ -96,7 +101,8 @@ def get_parameter_label(name: str) -> str:
     }
     if name in PARAMETERS and name.startswith(SECRECY_PREFIX):
         return _("secret ballots for '{decision}' decisions", decision=name.removeprefix(SECRECY_PREFIX))
-    return labels.get(name, quote_text(name.removeprefix(CRITERION_PREFIX)))
+    fallback = _(PARAMETERS[name].description) if name in PARAMETERS else name.removeprefix(CRITERION_PREFIX)
+    return labels.get(name, quote_text(fallback))
 
 
 def quote_text(text: str) -> str:

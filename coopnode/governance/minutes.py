@@ -28,7 +28,7 @@ from coopnode.governance.schemas import (
 from coopnode.governance.supersession import DecisionLog
 from coopnode.protocol.governance import block_validation, blocks, reconvene, statements, visibility
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.blocks import Block, FinalityCertificate
+from coopnode.protocol.governance.blocks import Block, CoopGenesis, FinalityCertificate
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.storage import Transaction
@@ -88,7 +88,7 @@ class MinutesCache:
     def get_chain(self, tx: Transaction, context: NodeContext) -> ChainSummary:
         """Return the summary of all finalized blocks. Raises NodeError if the node has no co-op."""
         membership = context.require_membership()
-        chain = self._cached or _summarize_genesis(create_genesis_state(membership.genesis))
+        chain = self._cached or _summarize_genesis(membership.genesis)
         identities = membership.build_block_context()
         load_ballots = partial(tx.poll_archive.list_statements, kind=statements.BALLOT)
         while certificates := tx.blocks.list_after(chain.state.slot, BATCH_SIZE):
@@ -99,7 +99,8 @@ class MinutesCache:
                 signers = tuple(sorted(vote.member_id for vote in certificate.finals))
                 for block, before, after in replay_certificate(certificate, state, identities):
                     header = (block.slot, block.block_id, block.time_ms, block.teller_epoch, block.leader)
-                    summary = BlockSummary(*header, signers, summarize_block(block, before, after, load_ballots))
+                    changes = summarize_block(block, before, after, load_ballots)
+                    summary = BlockSummary(*header, signers, (*_iter_reconvening(certificate, block), *changes))
                     summaries.append(summary)
                     for change in summary.changes:
                         if change.poll is not None and change.tally is not None:
@@ -112,12 +113,31 @@ class MinutesCache:
         return chain
 
 
-def _summarize_genesis(state: CoopState) -> ChainSummary:
+def _iter_reconvening(certificate: FinalityCertificate, block: Block) -> Iterator[BlockChange]:
+    """Yield an entry if `block` is the first one after the members replaced the tellers."""
+    index = block_validation.find_reconvene_index(certificate)
+    if index is not None and block in certificate.blocks[index : index + 1]:
+        text = labels.make_phrase(
+            "The co-op reconvenes because too few tellers responded. Called by {members}.",
+            members=labels.join_members(sorted({call.member_id for call in certificate.calls})),
+        )
+        yield BlockChange("reconvened", text)
+
+
+def _summarize_genesis(genesis: CoopGenesis) -> ChainSummary:
+    state = create_genesis_state(genesis)
     founders = labels.make_phrase(
         "The co-op is founded by {members}.", members=labels.join_members(sorted(state.members))
     )
-    genesis = BlockSummary(0, state.block_id, state.time_ms, 0, None, (), (BlockChange("founded", founders),))
-    return ChainSummary(state, (genesis,), {}, DecisionLog())
+    changes = [BlockChange("founded", founders)]
+    if genesis.predecessors:
+        text = labels.make_phrase(
+            "It is founded as the successor of the co-op with ID {id}, whose minutes are kept separately.",
+            id=genesis.predecessors[-1].hex(),
+        )
+        changes.append(BlockChange("succession", text))
+    summary = BlockSummary(0, state.block_id, state.time_ms, 0, None, (), tuple(changes))
+    return ChainSummary(state, (summary,), {}, DecisionLog())
 
 
 _CACHES: WeakKeyDictionary[NodeContext, dict[str, MinutesCache]] = WeakKeyDictionary()

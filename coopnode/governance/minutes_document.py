@@ -67,8 +67,8 @@ def iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
         yield "It has since expired.", None
 
 
-def render_html(result: MinutesView) -> str:
-    """Render the minutes as a self-contained HTML document."""
+def render_html(result: MinutesView, *, closing_note: str = "") -> str:
+    """Render the minutes as a self-contained HTML document, with `closing_note` after the last block."""
 
     def clean(text: str) -> str:
         return escape(sanitize_text(text))
@@ -95,6 +95,8 @@ def render_html(result: MinutesView) -> str:
             f'<h2 id="block-{block.block}">{clean(format_title(block))}</h2>\n<p '
             f'class="names">{clean(format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
         )
+    if closing_note:
+        parts.append(f"<h2>End of these minutes</h2>\n<p>{clean(closing_note)}</p>")
     title = clean(f"Minutes of {result.coop}")
     head = (
         '<meta charset="utf-8">\n<meta name="viewport" content="width=device-width, initial-scale=1">\n'

@@ -168,6 +168,8 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
         **asdict(governance.serialize_detail(proposal)),
         own_ballot=ballot_status.get_ballot_status(tx, context, poll_id),
         can_appeal=poll_id in proposal_builder.list_own_expulsions(context),
+        requested_opens_ms=proposal.fields.get("opens_ms"),
+        requested_closes_ms=proposal.fields.get("closes_ms"),
         last_count=last_count,
         procedure=serialize_procedure(tx, context, governance, proposal),
     )
@@ -224,7 +226,7 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
         blocks = [block for block in blocks if block.slot == request.block]
         if not blocks:
             raise NotFoundError(
-                "The minutes have no entry {block}. Run `coopnode minutes` to see the latest entries.",
+                "The minutes have no block {block}. Run `coopnode minutes` to see the latest blocks.",
                 block=request.block,
             )
     matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]

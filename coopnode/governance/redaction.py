@@ -40,7 +40,19 @@ _WORDING_FIELDS = frozenset(
 )
 _TURNOUT_FIELDS = frozenset({"eligible", "voters", "quorum", "turnout"})
 _STATE_ENTRY_KINDS = frozenset(
-    {"founded", "policy", "rule", "joined", "member", "fault", "office", "tellers", "attested"}
+    {
+        "founded",
+        "succession",
+        "reconvened",
+        "policy",
+        "rule",
+        "joined",
+        "member",
+        "fault",
+        "office",
+        "tellers",
+        "attested",
+    }
 )
 """Kinds of entry in the minutes that only describe a change of the public state."""
 _POLL_ENTRY_KINDS = frozenset({"opened", "enacted", "ended"})
@@ -109,7 +121,7 @@ def _describe_neutrally(kind: str, title: str, tally: TallySchema | None) -> lab
             consequence=make_phrase("Passed.") if tally.passed else make_phrase("Not passed."),
         )
     return {
-        "opened": make_phrase("Poll opened: {title}.", title=title),
+        "opened": make_phrase("Poll scheduled: {title}.", title=title),
         "enacted": make_phrase("Took effect: {title}.", title=title),
         "ended": make_phrase(
             "{title} passed but does not take effect: it was overturned or is no longer possible.", title=title

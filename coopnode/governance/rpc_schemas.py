@@ -194,6 +194,9 @@ class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
     own_ballot: BallotStatus
     can_appeal: bool
     """Whether the proposal expels this member, has passed and is not yet in effect."""
+    requested_opens_ms: int | None
+    requested_closes_ms: int | None
+    """The dates that the proposer entered, if any."""
     last_count: RecordedTally | None
     procedure: ProposalProcedure
 

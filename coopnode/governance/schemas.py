@@ -196,6 +196,9 @@ class BallotSchema(ApiResponse, frozen=True, kw_only=True):
     name: str
     choice: str
     reason: str
+    proxy_holder: Annotated[
+        str | None, describe_field("If the member voted by proxy: the name of the member whose choice counts for them.")
+    ] = None
 
 
 class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):

@@ -391,18 +391,32 @@ class GovernanceView:
     ) -> tuple[BallotSchema, ...]:
         if proposal.fields["hidden"] and self.get_state(proposal.statement_id) in ("notice", "open"):
             return ()
-        fields = self.get_fields(proposal)
-        ballots = (
+        fields, get_name = self.get_fields(proposal), self.get_member_name
+        cast_ballots = [item for item in items if item.kind == statements.BALLOT and "election" not in item.fields]
+        ballots = [
             BallotSchema(
                 member=ballot.member_id.hex(),
-                name=self.get_member_name(ballot.member_id),
+                name=get_name(ballot.member_id),
                 choice=labels.format_choice(ballot.fields["choice"], fields),
                 reason=ballot.fields.get("reason", ""),
             )
-            for ballot in items
-            if ballot.kind == statements.BALLOT and "election" not in ballot.fields
-        )
+            for ballot in cast_ballots
+        ]
+        by_member = {ballot.member: ballot for ballot in ballots}
+        for giver_id, holder_id in self._get_represented(proposal.statement_id, cast_ballots).items():
+            if holder := by_member.get(holder_id.hex()):  # This node may not have fetched every counted ballot.
+                giver = {"member": giver_id.hex(), "name": get_name(giver_id)}
+                ballots.append(BallotSchema(**giver, choice=holder.choice, reason="", proxy_holder=holder.name))
         return tuple(sorted(ballots, key=lambda ballot: (ballot.name.casefold(), ballot.member)))
+
+    def _get_represented(self, poll_id: bytes, ballots: Iterable[SignedStatement]) -> dict[bytes, bytes]:
+        """Return giver ID -> holder ID for the proxy votes in a poll's final count, or else in its provisional one."""
+        poll = self._state.polls.get(poll_id)
+        if poll is not None and not poll.has_closed:
+            countable = (ballot for ballot in ballots if poll_lifecycle.is_countable(ballot, poll, self._state))
+            return poll.get_represented([ballot.member_id for ballot in countable])
+        _, count = self.chain.last_tallies.get(poll_id, (None, None))
+        return {} if count is None or count.poll is None else count.poll.get_represented(count.voted)
 
     def _serialize_comments(self, items: Iterable[SignedStatement], kind: str) -> tuple[ProposalCommentSchema, ...]:
         comments = sorted(

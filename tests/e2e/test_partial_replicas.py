@@ -49,7 +49,7 @@ def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -
     assert get_coverage(birch, members["cedar"])[0] == 0
     assert get_coverage(cedar, members["ash"]) == (0, [], False)
     assert "Replica: scoped: members ash; collections listing." in birch.cli("status")
-    assert "Replica: light (heads only" in cedar.cli("status")
+    assert "Replica: light (stores only" in cedar.cli("status")
     assert sorted(entry["replica"] for entry in ash.cli_json("peers")["peers"]) == ["light", "scoped"]
     size_query = "SELECT sum(length(body)) FROM chunk_bodies"
     assert 2 * cedar.query_count(size_query) < ash.query_count(size_query)

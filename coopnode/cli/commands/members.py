@@ -32,14 +32,17 @@ SHORT_ID_LENGTH = 12
 @with_examples("coopnode coop roster")
 @pass_state
 def show_roster(state: CliContext, *, include_all: bool, as_json: bool) -> None:
-    """List members with their status and attestations."""
+    """List members with their status.
+
+    The last column has the membership criteria that other members have confirmed for them with `coopnode coop attest`.
+    """
     result = state.execute(GetRoster())
     if as_json:
         output.print_json(result)
         return
     former = [entry for entry in result.members if entry.status in ("left", "expelled")]
     visible = [entry for entry in result.members if include_all or entry not in former]
-    columns = ("member", "id", "status", "since", "invited by", "attestations")
+    columns = ("member", "id", "status", "since", "invited by", "confirmed criteria")
     output.print_table(columns, [_format_roster_row(entry) for entry in visible])
     voter_count = sum(entry.status == "active" for entry in result.members)
     output.print_line(
@@ -125,7 +128,7 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
         for entry in pending
     ]
     if rows:
-        output.print_table(("applicant", "id", "applied", "invited by", "missing attestations"), rows)
+        output.print_table(("applicant", "id", "applied", "invited by", "unconfirmed criteria"), rows)
     output.print_line(f"{output.pluralize(len(pending), 'application')}.")
     if pending and result.admission == "vote":
         name = pending[0].member[:SHORT_ID_LENGTH]

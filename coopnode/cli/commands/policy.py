@@ -7,7 +7,6 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance.rpc_schemas import GetPolicyParameter, ListPolicy, PolicyList, PolicyParameterView
-from coopnode.governance.schemas import PolicyParameterSchema
 
 QUOTA_PREFIX = "quota_"
 BASIS_POINTS_SUFFIX = ", in basis points (0.01%)"
@@ -42,19 +41,10 @@ def _print_policy(result: PolicyList, *, include_all: bool) -> None:
         entry for entry in values if include_all or entry.block is not None or not entry.name.startswith(QUOTA_PREFIX)
     ]
     output.print_table(
-        ("name", "value", "range per decision", "since", "block", "decision class"),
-        [
-            (
-                entry.name,
-                entry.text,
-                _format_range(entry),
-                _format_since(entry),
-                _format_block(entry),
-                entry.decision,
-            )
-            for entry in visible
-        ],
+        ("name", "value", "meaning"),
+        [(entry.name, entry.text, entry.description.removesuffix(BASIS_POINTS_SUFFIX)) for entry in visible],
     )
+    output.print_line("For a parameter's allowed values and voting rule, run `coopnode policy NAME`.")
     if len(visible) < len(values):
         output.print_line(
             f"{len(values) - len(visible)} quotas with default values are hidden. See `coopnode policy --all`."
@@ -68,16 +58,14 @@ def _print_parameter(parameter: PolicyParameterView, *, history: bool) -> None:
     output.print_line(f"{parameter.name.removesuffix('_bp')}: {parameter.text}")
     if parameter.description:
         output.print_line(f"Meaning: {parameter.description.removesuffix(BASIS_POINTS_SUFFIX)}.")
-    if parameter.bounds_text:
-        low, high = parameter.bounds_text
-        output.print_line(
-            f"Allowed range: {low} to {high}. A single decision can set it from {_format_range(parameter)}."
-        )
+    if parameter.bounds_text and parameter.allowed_range_text:
+        bounds, step = " to ".join(parameter.bounds_text), " to ".join(parameter.allowed_range_text)
+        output.print_line(f"Allowed range: {bounds}. A single decision can set it from {step}.")
     elif parameter.choices:
         output.print_line(f"Allowed values: {', '.join(parameter.choices)}.")
     output.print_line(
-        f"In effect since {_format_since(parameter)}, block {_format_block(parameter)}."
-        if parameter.block is not None
+        f"In effect since {output.format_time(parameter.since_ms)}, block {parameter.block}."
+        if parameter.since_ms is not None
         else "It has its default value."
     )
     if parameter.rule:
@@ -89,18 +77,3 @@ def _print_parameter(parameter: PolicyParameterView, *, history: bool) -> None:
             for entry in parameter.history
         ]
         output.print_table(("since", ">block", "value", "by vote"), rows)
-
-
-def _format_range(parameter: PolicyParameterSchema) -> str:
-    if parameter.allowed_range_text:
-        low, high = parameter.allowed_range_text
-        return f"{low} to {high}"
-    return " or ".join(parameter.choices) or "anything"
-
-
-def _format_since(parameter: PolicyParameterSchema) -> str:
-    return "" if parameter.since_ms is None else output.format_time(parameter.since_ms)
-
-
-def _format_block(parameter: PolicyParameterSchema) -> str:
-    return "" if parameter.block is None else str(parameter.block)

@@ -24,7 +24,8 @@ from coopnode.node.succession.rpc_schemas import (
 MAX_INVITATION_USES = 100
 CONSEQUENCES = (
     "You keep your keys, products, orders and invoices, and the old minutes and treasury records are archived. Open "
-    "votes, offices, attestations and the treasury's balance are not carried over. This cannot be undone."
+    "votes, offices, confirmations of membership criteria and the treasury's balance are not carried over. This cannot "
+    "be undone."
 )
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 

@@ -40,7 +40,7 @@ from coopnode.node.rpc_schemas import GetStatus
 
 STATE_LABELS = {
     "proposed": "proposed",
-    "notice": "notice",
+    "notice": "discussion",
     "open": "open",
     "counting": "counting",
     "passed": "passed",
@@ -164,7 +164,10 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
     output.print_line(result.own_ballot.text)
     if result.can_appeal:
         output.print_line("You can appeal until it takes effect: coopnode vote propose 'Why I should stay' --appeal")
-    ballots = [(entry.name, entry.choice, entry.reason) for entry in result.ballots]
+    ballots = [
+        (entry.name, entry.choice, f"(by proxy, cast by {entry.proxy_holder})" if entry.proxy_holder else entry.reason)
+        for entry in result.ballots
+    ]
     if ballots:
         output.print_line()
         output.print_table(("member", "ballot", "reason"), ballots)
@@ -231,7 +234,8 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         output.print_line(
             "Anyone on the internet can see your name, your vote and your reason."
             if result.is_public
-            else "All members, including those who join later, can see it. The public sees only the totals."
+            else "All members can see it, including non-voting associates and those who join later. The public sees "
+            "only the totals."
         )
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
@@ -274,6 +278,9 @@ def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_
         output.print_json({"path": str(path), "fingerprint": result.fingerprint})
         return
     output.print_line(f"Wrote {path}. Election fingerprint: {result.fingerprint}")
+    output.print_line(
+        "The fingerprint identifies this vote's question and key. Every member's export has the same one."
+    )
     output.print_line(f"Verify it with: belenios-tool election verify --dir {shlex.quote(str(directory))}")
 
 

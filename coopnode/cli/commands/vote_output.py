@@ -66,6 +66,10 @@ def print_warnings(state: CliContext, proposal: ProposalView) -> None:
 def print_poll_status(proposal: ProposalView) -> None:
     """Print a proposal's stage, the rule for passing it, and its final or provisional tally."""
     output.print_line(describe_stage(proposal))
+    if proposal.state == "proposed" or proposal.is_awaiting_key:
+        for label, time_ms in (("start", proposal.requested_opens_ms), ("end", proposal.requested_closes_ms)):
+            if time_ms:
+                output.print_line(f"Requested {label} of voting: {format_deadline(proposal, time_ms)}.")
     for later in proposal.superseded_by:
         output.print_line(f"  '{later.title}' (block {later.block}): coopnode vote show {later.id[:SHORT_ID_LENGTH]}")
     if proposal.rule and proposal.state in ("proposed", "notice", "open"):

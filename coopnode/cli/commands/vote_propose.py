@@ -136,14 +136,15 @@ class ProposeCommand(click.Command):
     metavar="SHARE",
     help="With --rule: required share of yes votes, such as 2/3; 50% means more than half.",
 )
-@click.option("--timelock", metavar="TIME", help="With --rule: delay until the decision takes effect.")
+@click.option("--timelock", metavar="TIME", help="With --rule: waiting time between the result and its taking effect.")
 @click.option(
     "--option", "options", multiple=True, metavar="TEXT", help="An option for a multiple-choice poll. Repeatable."
 )
 @click.option(
     "--method",
     type=click.Choice(VOTING_METHODS),
-    help="Voting method. Default: approval, or ranked for open elections.",
+    help="Voters tick options (approval), give each 0 to 5 points (score), give points followed by a runoff between "
+    "the top two (star), or put them in order (ranked). Default: approval, or ranked for open elections.",
 )
 @click.option("--seats", type=click.IntRange(1, 32), help="Number of winners.")
 @click.option(

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 import msgspec
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import format_datetime
 from coopnode.core.consensus import state_proofs
 from coopnode.core.context import NodeContext
 from coopnode.governance import minutes_document
@@ -69,7 +70,7 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
     assert scheduled is not None
     coop_id, bundle, invitation_text = unpack(scheduled)
     directory = context.require_membership().coop_id.hex()[:12]
-    for path, data in _export_records(tx, context):
+    for path, data in _export_records(tx, context, coop_id):
         tx.predecessors.add_file(f"{directory}/{path}", data)
     _archive_members(tx, context)
     _delete_predecessor(tx, context)
@@ -82,11 +83,13 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
     tx.meta.set(SCHEDULED_KEY, None)
 
 
-def _export_records(tx: Transaction, context: NodeContext) -> Iterator[tuple[str, bytes]]:
+def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of each file of the predecessor's archive."""
     genesis, last_slot = context.require_membership().genesis, context.require_membership().roster.slot
     minutes = get_minutes(tx, context, GetMinutes())
-    yield "minutes.html", minutes_document.render_html(minutes).encode()
+    moved_at = format_datetime(context.env.now_ms())
+    note = f"On {moved_at}, the member who kept these minutes moved to the successor with ID {successor_id.hex()}."
+    yield "minutes.html", minutes_document.render_html(minutes, closing_note=note).encode()
     yield "minutes.json", msgspec.json.encode(minutes)
     for year in range(to_month(genesis.time_ms) // 100, to_month(context.env.now_ms()) // 100 + 1):
         journal = treasury.export_journal(tx, context, ExportJournal(format="csv", period=str(year)))

@@ -190,7 +190,8 @@ def build_ballot_form(
     """Return the values for a proposal's ballot form. Raises NotFoundError."""
     proposal = governance.require_proposal(proposal_id)
     details, status = governance.serialize_detail(proposal), ballot_status.get_ballot_status(tx, context, proposal_id)
-    own_ballot = next((ballot for ballot in details.ballots if ballot.member == context.member_id.hex()), None)
+    in_person = (ballot for ballot in details.ballots if ballot.proxy_holder is None)
+    own_ballot = next((ballot for ballot in in_person if ballot.member == context.member_id.hex()), None)
     parameter = proposal.fields["effect"].get("name", "")
     number = own_ballot.choice if own_ballot and details.method == effects.MEDIAN else ""
     if number and isinstance(status.choice, int) and parameter.endswith("_bp"):

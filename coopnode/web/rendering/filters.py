@@ -285,6 +285,7 @@ def format_policy_name(policy: PolicyParameterSchema) -> str:
     titles = {
         "fee_bp": _("Fee on members' sales"),
         "central_billing": _("Whether members pay each other through the monthly statement"),
+        "reserve_bp": _("Share of the surplus that stays in the treasury"),
         "admission": _("Who admits new members"),
         "seconders": _("Number of seconders a proposal needs"),
         "attesters": _("How many members must confirm that an applicant meets each criterion"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from contextlib import closing
 
@@ -110,7 +111,7 @@ def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, N
     run_poll(net, YES, effect={"kind": "set_parameter", "name": "fee_bp", "value": 80})
     run_poll(net, YES, effect={"kind": "set_parameter", "name": "fee_bp", "value": 150})
     output = anna.run_ok("policy")
-    assert "fee_bp" in output
+    assert re.search(r"fee_bp +1.5 % +fee on members' sales\n", output)
     assert "quota_" not in output
     assert "12 quotas with default values are hidden" in output
     assert "quota_" in anna.run_ok("policy", "--all")
@@ -139,7 +140,7 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
     assert anna.run_ok("minutes", "--block", "6").count("\nBlock ") == 1
-    assert "The minutes have no entry 99" in anna.run_failing("minutes", "--block", "99")
+    assert "The minutes have no block 99" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
     assert "Excerpt: 1 of 7 blocks." in last.stdout

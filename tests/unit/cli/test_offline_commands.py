@@ -229,7 +229,7 @@ def test_status_shows_replica_mode(member: NodeCli) -> None:
     member.init_node()
     assert "Replica" not in member.invoke("status").stdout
     light = member.invoke("status", COOPNODE_REPLICA="light")
-    assert "Replica: light (heads only, no other catalogs)" in light.stdout
+    assert "Replica: light (stores only your own catalog)" in light.stdout
     scoped = member.invoke(
         "status",
         COOPNODE_REPLICA="scoped",

@@ -38,7 +38,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
     bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
     output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
-    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nAll members, including those who join later")
+    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nAll members can see it, including non-voting")
     assert "\nYour ballot may not count: too few tellers" in output
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
@@ -56,7 +56,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     block = anna.run_json("vote", "show", poll)["block"]
     assert f"Passed; in effect since block {block}." in details
     assert f"Final count in block {block}: 1 yes, 0 no, 1 abstained." in details
-    assert f"Your ballot is included in the final count in entry {block} of the minutes." in details
+    assert f"Your ballot is included in the final count in block {block} of the minutes." in details
     assert "Provisional" not in details
     assert "The final count includes no ballot from you." in dora.run_ok("vote", "show", poll)
     anna.run_ok("vote", "conclude", poll, "From May on.")
@@ -359,7 +359,9 @@ def test_voters_see_whether_the_treasury_covers_an_expense(
 
     van = propose_expense("300").splitlines()[-1]
     advance_time(net, 1)
-    anna.run_ok("vote", "cast", van, "yes")
+    assert "Passing needs at least two yes votes." in anna.run_ok("vote", "show", van)
+    for voter in (anna, bert):
+        voter.run_ok("vote", "cast", van, "yes")
     advance_time(net)
     assert "Treasury" not in bert.run_ok("vote", "show", van)
     anna.run_ok("treasury", "record", "expense", "100", "--currency", "EUR", "--name", "Garage", "--proposal", van)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -33,6 +34,11 @@ def propose(member: NetworkCliRunner, *args: str) -> str:
 def wait(net: InMemoryCoop, seconds: int) -> None:
     net.clock.tick(seconds / 60)
     advance_time(net, 1)
+
+
+def list_ballots(member: NetworkCliRunner, poll: str) -> list[tuple[str, str, str | None]]:
+    ballots = member.run_json("vote", "show", poll)["ballots"]
+    return [(ballot["name"], ballot["choice"], ballot["proxy_holder"]) for ballot in ballots]
 
 
 def list_notices(net: InMemoryCoop, name: str) -> str:
@@ -117,6 +123,15 @@ def test_vote_runs_between_dates(net: InMemoryCoop, members: Members) -> None:
     assert details.count("18:00 JST (Asia/Tokyo)") == 2
     assert "1 day to vote" in details
     assert "Voting has not started" in bert.run_failing("vote", "cast", poll["id"], "yes")
+
+
+def test_requested_dates_are_shown_until_the_poll_is_scheduled(net: InMemoryCoop, members: Members) -> None:
+    anna, *_ = members
+    net.offline.update(NAMES[1:])
+    today = datetime.fromtimestamp(net["anna"].context.env.now_ms() / 1_000, UTC).date()
+    opens, closes = f"{today + timedelta(2)} 18:00", f"{today + timedelta(3)} 19:30"
+    text = anna.run_ok("vote", "propose", "Mondays", "--opens", opens, "--closes", closes, "--zone", "Asia/Tokyo")
+    assert re.search(r"Requested start of voting: .*18:00 JST .*\nRequested end of voting: .*19:30 JST", text)
 
 
 def test_candidate_with_one_for_and_four_against_is_not_elected(net: InMemoryCoop, members: Members) -> None:
@@ -205,11 +220,20 @@ def test_proxy_counts_unless_overridden_or_revoked(net: InMemoryCoop, members: M
     anna.run_ok("vote", "cast", poll, "yes")
     emil.run_ok("vote", "cast", poll, "no")
     assert "Your ballot also counts for dora" in emil.run_ok("vote", "show", poll)
+    assert list_ballots(bert, poll) == [
+        ("anna", "yes", None),
+        ("bert", "yes", "anna"),
+        ("carl", "abstain", None),
+        ("dora", "no", "emil"),
+        ("emil", "no", None),
+    ]
     dora.run_ok("vote", "proxy", "revoke")
     wait(net, 7)
     details = bert.run_ok("vote", "show", poll)
     assert "2 yes, 1 no, 1 abstained. 4 of 5 voted" in details
     assert "anna voted for you by proxy: yes." in details
+    assert re.search(r"bert +yes +\(by proxy, cast by anna\)", details)
+    assert [choice for _, choice, _ in list_ballots(dora, poll)] == ["yes", "yes", "abstain", "no"]
     assert "Mondays: anna voted for you by proxy: yes." in list_notices(net, "bert")
     assert "Voted by proxy: bert (anna).\n    Did not vote: dora." in dora.run_ok("minutes")
     assert "1 count recomputed; no faults found" in dora.run_ok("minutes", "verify")

@@ -10,11 +10,13 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import MessageFormatter
 from coopnode.governance import minutes
-from coopnode.governance.labels import PhraseRenderer
+from coopnode.governance.labels import PhraseRenderer, get_parameter_label
 from coopnode.governance.minutes import MinutesCache
+from coopnode.protocol.governance.parameters import PARAMETERS
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
+from tests.unit.core.consensus.test_recovery import MAJORITY_WAIT_S, call_reconvene
 
 FOUR = ("anna", "bert", "carl", "dora")
 YES = dict.fromkeys(FOUR, "yes")
@@ -78,7 +80,7 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
     )
     opened, counted = read_minutes(four_members)[-2:]
     assert get_entry_texts([opened, counted]) == [
-        "Poll opened: 'Open on Mondays?', proposed by anna; if passed, it sets the fee on members' sales to "
+        "Poll scheduled: 'Open on Mondays?', proposed by anna; if passed, it sets the fee on members' sales to "
         "0.8 %. 4 eligible to vote, from 15 Jan 2027, 08:00 UTC to 15 Jan 2027, 08:00 UTC.",
         "'Open on Mondays?': 2 yes, 1 no. 3 of 4 voted; quorum of 1 reached. Passed.",
         "Took effect: 'Open on Mondays?'.",
@@ -104,6 +106,24 @@ def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryC
         texts[-1],
     ]
     assert texts.index("dora is no longer suspended.") < texts.index("dora is expelled.")
+
+
+def test_minutes_record_reconvening_once(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "cora")
+    net.stop("cora")
+    open_poll(net, window_ms=3_600_000)
+    advance_time(net, 20)
+    call_reconvene(net, "anna", "bert")
+    advance_time(net, MAJORITY_WAIT_S + 2)
+    (block,) = [block for block in read_minutes(net) if "reconvenes" in str(block)]
+    first, *others = get_entry_texts([block])
+    prefix = "The co-op reconvenes because too few tellers responded. Called by "
+    assert first in (f"{prefix}anna, bert.", f"{prefix}bert, anna.")
+    assert "cora is now dormant and no longer counts toward quorums." in others
+
+
+def test_every_parameter_has_a_label_in_words() -> None:
+    assert [name for name in PARAMETERS if " " not in get_parameter_label(name)] == []
 
 
 def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:

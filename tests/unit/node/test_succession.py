@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import product
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
@@ -11,16 +14,24 @@ from coopnode.core.consensus import trustee_secrets
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.publisher import CatalogPublisher
+from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.governance.rpc_schemas import GetMinutes
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.succession import handover, operations
 from coopnode.node.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, ListPredecessorFiles
+from coopnode.p2p import join
 from coopnode.protocol.catalog.head import decode_head
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.governance import blocks, invitation
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
+from coopnode.treasury.rpc_schemas import GetTreasuryReport
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
-from tests.support.voting import get_coop_state
+from tests.support.voting import advance_time, get_coop_state, sync_all
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.treasury.test_reports import FLOUR, buy_flour, get_member_totals, publish_all_accounts
 
 
 def reopen(net: InMemoryCoop, name: str) -> NodeContext:
@@ -120,6 +131,71 @@ def test_only_a_members_successor_can_be_joined(net: InMemoryCoop) -> None:
     with pytest.raises(InvalidInputError, match="expired"):
         join_successor(net, "bert", genesis, text)
     assert reopen(net, "bert").require_membership().coop_id == old_genesis.coop_id
+
+
+def test_minutes_of_both_coops_record_the_succession(net: InMemoryCoop) -> None:
+    net.create_coop("anna")
+    old_id, new_id = get_coop_state(net).coop_id.hex(), found_successor(net).coop_id.hex()
+
+    charter = net.run_operation("anna", rpc(GetMinutes))["blocks"][0]
+    assert f"successor of the co-op with ID {old_id}" in charter["entries"][1]["text"]
+    archived = net.run_operation("anna", rpc(GetPredecessorFile), path=f"{old_id[:12]}/minutes.html")["data"]
+    assert f"moved to the successor with ID {new_id}" in archived.decode()
+
+
+def test_successor_signed_with_a_replaced_key_is_refused(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert")
+    anna, text = net["anna"].context, net.create_invitation("anna")
+    old_id, stolen_seed = get_coop_state(net).coop_id, anna.keys.signing_seed
+    old_identity = anna.keys.identity
+    net.run_operation("anna", rpc(RotateKey))
+    advance_time(net, 2)
+
+    for identity, predecessors in product((old_identity, anna.keys.identity), ([old_id], [old_id, bytes(32)])):
+        keys: Any = SimpleNamespace(identity=identity, signing_seed=stolen_seed)
+        forged = sign_sole_genesis(keys, anna.env, "X", policy={}, rules={}, predecessors=predecessors)
+        with pytest.raises(InvalidInputError, match="current key"):
+            join_successor(net, "bert", forged, text)
+
+    net.offline.add("anna")
+    net.run_operation("anna", rpc(RotateKey))  # Bert learns of this key only from the genesis.
+    genesis = found_successor(net)
+    join_successor(net, "bert", genesis, net.create_invitation("anna"))
+    assert reopen(net, "bert").require_membership().coop_id == genesis.coop_id
+
+
+def test_sale_counts_in_the_treasury_of_the_coop_that_its_seller_belonged_to(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "cara")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
+    genesis, text = found_successor(net, "cara"), net.create_invitation("cara", uses=2)
+    net.clock.tick(1)
+    early_order = buy_flour(transport, "bert", 2)
+    publish_all_accounts(transport)
+    assert get_member_totals(net.run_operation("anna", rpc(GetTreasuryReport)), "anna")["sold"] == "20.00 EUR"
+
+    net.offline = {"anna", "bert"}
+    for name in ("anna", "bert"):
+        join_successor(net, name, genesis, text)
+        _, application = reopen(net, name).database.read(join.load_application)
+        assert application is not None
+        net.offline.remove(name)
+        net.fetch_blocks(name, "cara")
+        statement = invitation.parse_invitation(text).statement.signed.to_bytes()
+        net.submit_items("cara", None, ItemKind.STATEMENT, statement, application)
+        net.sync_blocks()
+        advance_time(net, 2)
+    sync_all(net)
+    transport.publish_contacts()
+    transport.execute(
+        "bert", rpc(SubmitOrderAction), order=early_order, side="buyer", action="comment", data={"text": "Thanks"}
+    )
+    buy_flour(transport, "bert", 1)
+    publish_all_accounts(transport)
+
+    report = net.run_operation("cara", rpc(GetTreasuryReport))
+    assert (get_member_totals(report, "anna")["sold"], report["discrepancies"]) == ("10.00 EUR", [])
 
 
 def test_interrupted_move_changes_nothing_and_is_repeated(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
