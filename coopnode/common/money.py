@@ -207,6 +207,17 @@ def parse_tax_rate_input(text: str) -> int | str:
         raise InvalidInputError("Enter the tax rate as a percentage, such as 19 or 8.875.") from None
 
 
+def parse_discount_input(text: str, currency: str) -> tuple[int, int]:
+    """Parse "3.00" or "10%" into (minor units, basis points), one of which is 0. Raises InvalidInputError."""
+    text = text.strip()
+    try:
+        if text.endswith("%"):
+            return 0, round(parse_tax_rate(text))
+        return parse_amount(text, currency) if text else 0, 0
+    except ParseError:
+        raise InvalidInputError("Enter the discount as an amount or a percentage, such as 3.00 or 10%.") from None
+
+
 def format_tax_rate(rate_bp: ExactNumber | str) -> str:
     """Format a rate as a percentage without the sign, for form fields and files: "7", "8.875"."""
     return str(encode_decimal(Decimal(rate_bp) / 100))

@@ -28,6 +28,7 @@ from coopnode.inventory.importers import reimport_protection
 from coopnode.node import operations as node_operations
 from coopnode.node.succession import operations as succession_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
+from coopnode.sales.amendments import operations as amendment_operations
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.guests import operations as guest_operations
@@ -80,6 +81,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *group_buy_operations.OPERATIONS,
         *invoice_operations.OPERATIONS,
         *order_operations.OPERATIONS,
+        *amendment_operations.OPERATIONS,
         *pick_list.OPERATIONS,
         *csv_export.OPERATIONS,
         *guest_operations.OPERATIONS,

@@ -317,6 +317,44 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
     payment_methods: tuple[PaymentOptionSchema, ...]
 
 
+class OrderDiscountSchema(ApiResponse, frozen=True, kw_only=True):
+    """An amount that the seller has taken off the goods after accepting the order."""
+
+    reason: str
+    amount: Annotated[PriceSchema, describe_field("Negative; includes tax.")]
+
+
+class AmountChangeSchema(ApiResponse, frozen=True, kw_only=True):
+    """An amount before and after an amendment."""
+
+    before: PriceSchema
+    after: PriceSchema
+
+
+class AmendedLineSchema(ApiResponse, frozen=True, kw_only=True):
+    """A line whose quantity or unit price an amendment changes."""
+
+    sku: str
+    title: str
+    unit: str
+    previous_quantity: Annotated[Quantity, describe_field("0 for an added line.")]
+    quantity: Quantity
+    unit_price: UnitPriceSchema
+    amount: AmountChangeSchema
+
+
+class AmendmentSchema(ApiResponse, frozen=True, kw_only=True):
+    """The seller's change to an accepted order."""
+
+    id: Annotated[str, describe_field("Send it as `amendment` with accept_amendment or reject_amendment.")]
+    reason: str
+    needs_consent: bool
+    lines: tuple[AmendedLineSchema, ...]
+    discount: AmountChangeSchema
+    shipping_fee: AmountChangeSchema
+    total: AmountChangeSchema
+
+
 class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
     """A shipment."""
 
@@ -363,7 +401,9 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     allowed_actions: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]
     max_total: Annotated[PriceSchema | None, describe_field("The buyer's price limit, while it applies.")]
     lines: tuple[OrderLineSchema, ...]
+    discounts: tuple[OrderDiscountSchema, ...]
     quote: QuoteSchema | None
+    pending_amendment: Annotated[AmendmentSchema | None, describe_field("A change that needs the buyer's consent.")]
     total: Annotated[PriceSchema | None, describe_field("Null until there is a quote.")]
     balance_due: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
     payment: OrderPaymentSchema
@@ -387,6 +427,8 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
     action: Literal[
         "place_order",
         "cancel",
+        "accept_amendment",
+        "reject_amendment",
         "receive",
         "request_return",
         "dispute",

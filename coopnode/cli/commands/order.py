@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
+from coopnode.cli.commands import order_amendments
 from coopnode.cli.commands.order_actions import (
     SHORT_ID_LENGTH,
     address_options,
@@ -40,6 +41,9 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.schemas import PostalAddress
 
 ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
+
+for command in order_amendments.COMMANDS:
+    order.add_command(command)
 
 
 # Viewing

@@ -28,7 +28,7 @@ from coopnode.sales.orders.rpc_schemas import (
     OrderView,
     SubmitOrderAction,
 )
-from coopnode.sales.schemas import PostalAddress, QuoteSchema
+from coopnode.sales.schemas import AmendmentSchema, PostalAddress, QuoteSchema
 
 SHORT_ID_LENGTH = 8
 """Length of the ID prefix that identifies an order without a number."""
@@ -44,7 +44,17 @@ _ADDRESS_OPTIONS = {
     "country": "two-letter country code (ISO 3166-1)",
 }
 _EVENTS_WITH_AMOUNTS = frozenset(
-    {"accept", "invoice", "credit_note", "place_order", "confirm_payment", "shipment", "report_payment", "refund"}
+    {
+        "accept",
+        "amend",
+        "invoice",
+        "credit_note",
+        "place_order",
+        "confirm_payment",
+        "shipment",
+        "report_payment",
+        "refund",
+    }
 )
 """Order events for which the node computes amounts, which the command then prints."""
 
@@ -208,18 +218,25 @@ def mark_ready(
 @order.command("receive-return")
 @_order_argument
 @_lines_option
+@click.option("--restock/--no-restock", default=True, show_default=True, help="Put the items back into stock.")
 @_text_option
 @json_option
-@with_examples("coopnode order receive-return 2027-00012")
+@with_examples(
+    "coopnode order receive-return 2027-00012",
+    "coopnode order receive-return 2027-00012 --line salt=1 --no-restock",
+    "coopnode order receive-return 2027-00012 --line milk:deposit=6",
+)
 @pass_state
-def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
-    """Receive returned items and restock them."""
+def receive_return(
+    state: CliContext, name: str, *, lines: tuple[str, ...], restock: bool, text: str | None, as_json: bool
+) -> None:
+    """Receive returned items, or empty containers as SKU:deposit."""
     _submit_action(
         state,
         name,
         "receive_return",
         SELLER,
-        {"text": text},
+        {"restock": restock, "text": text},
         lines=_LineSelection(lines, lambda line: line.unreturned),
         as_json=as_json,
     )
@@ -251,19 +268,31 @@ def confirm_payment(
 @_order_argument
 @_payment_options
 @_currency_option
+@click.option("--keep-price", is_flag=True, help="Do not lower the price, so that the buyer owes the amount again.")
 @json_option
 @with_examples("coopnode order refund 2027-00012 --amount 2.50 --method cash")
 @pass_state
 def record_refund(
-    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None, as_json: bool
+    state: CliContext,
+    name: str,
+    *,
+    amount: str | None,
+    method: str | None,
+    currency: str | None,
+    keep_price: bool,
+    as_json: bool,
 ) -> None:
-    """Record a refund. This does not transfer any money; for card payments, use `coopnode payment refund`."""
+    """Record a refund. What exceeds the refund that is due lowers the price.
+
+    This does not transfer any money; for card payments, use `coopnode payment refund`.
+    """
     _submit_action(
         state,
         name,
         "refund",
         SELLER,
         {"method": method, "currency": currency and currency.upper()},
+        keep_price=keep_price,
         amount=amount,
         as_json=as_json,
     )
@@ -372,7 +401,7 @@ def issue_credit_note(
     text: str | None,
     as_json: bool,
 ) -> None:
-    """Issue a credit note for returned or canceled items."""
+    """Issue a credit note for what was returned, canceled, discounted or repriced."""
     if void:
         view = state.execute_and_broadcast(VoidInvoice(name, invoice or "", text or ""))
         print_action_result(view, "credit_note", as_json=as_json)
@@ -547,6 +576,7 @@ def _submit_action(
     as_json: bool,
     lines: _LineSelection | None = None,
     amount: str | None = None,
+    keep_price: bool = False,
 ) -> None:
     """Submit an action, such as shipping, on an order and print the result. *options* become the action's fields."""
     data = {field: value for field, value in options.items() if value is not None}
@@ -556,7 +586,7 @@ def _submit_action(
         data["amount_minor"] = parse_amount_option(
             amount, str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
         )
-    view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side))
+    view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side, keep_price=keep_price))
     print_action_result(view, action, as_json=as_json)
 
 
@@ -618,6 +648,11 @@ def print_order(view: OrderView) -> None:
         )
     _print_amounts(view)
     _print_payment(view)
+    for warning in view.unmet_minimums:
+        output.print_line(str(warning))
+    if view.pending_amendment:
+        output.print_line("\nThis change is waiting for the buyer's consent:")
+        print_amendment(view.pending_amendment)
     output.print_line()
     for event in view.history:
         author = "you" if event.side == view.side else counterparty.lower()
@@ -628,11 +663,29 @@ def print_order(view: OrderView) -> None:
         output.print_line(str(message.description))
 
 
+def print_amendment(amendment: AmendmentSchema) -> None:
+    """Print what an amendment changes."""
+    rows = [
+        (f"{line.title}: {line.previous_quantity} -> {line.quantity} at {line.unit_price.text}", line.amount)
+        for line in amendment.lines
+    ]
+    others = (("Discount", amendment.discount), ("Shipping", amendment.shipping_fee))
+    rows += [
+        *((label, amount) for label, amount in others if amount.before != amount.after),
+        ("Total", amendment.total),
+    ]
+    output.print_table(("item", ">before", ">after"), ((label, a.before.text, a.after.text) for label, a in rows))
+    if amendment.reason:
+        output.print_line(f"Reason: {amendment.reason}")
+
+
 def _print_amounts(view: OrderView) -> None:
     """Print an order's lines, its total and how it is paid."""
     if view.lines:
         columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
         output.print_table(columns, map(_format_line, view.lines))
+    for discount in view.discounts:
+        output.print_line(f"{discount.reason or 'Discount'}: {discount.amount.text}")
     if method := view.shipping_method:
         output.print_line(f"Delivery: {method.name}{'' if method.fee.minor else ', free of charge'}")
     if view.total:

@@ -208,7 +208,7 @@ def submit_buyer_event(
         raise InvalidInputError("This order action is not allowed.")
     mailbox = MessageBox(tx, context)
     if kind is OrderEventKind.PLACE_ORDER:
-        fields = {**fields, "quote": _parse_quote_id(fields.get("quote"))}
+        fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
         placement = order_operations.load_order(mailbox, row.thread_id).placement
         if placement is not None and placement["quote"] == fields["quote"]:  # double submission
             return None, mailbox.post_commit
@@ -246,10 +246,3 @@ def erase_guest_data(
 def hash_access_token(access_token: str) -> bytes:
     """Return the checkout ID for an access token."""
     return hashlib.sha256(access_token.encode(errors="replace")).digest()
-
-
-def _parse_quote_id(text: object) -> bytes:
-    try:
-        return bytes.fromhex(str(text))
-    except ValueError:
-        return b""

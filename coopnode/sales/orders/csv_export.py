@@ -36,8 +36,8 @@ EXPORT_COLUMNS = (
 )
 _UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
-SHIPPING_SKU = "shipping"
-"""Placeholder SKU for the shipping row."""
+SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
+"""Placeholder SKUs for the rows that are not goods."""
 
 
 def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
@@ -91,6 +91,10 @@ def _iter_csv_rows(order_row: OrderRow, order: OrderState, catalog: CatalogReade
             *_format_tax(priced.tax, priced.tax_included),
             *(str(line.fulfilled), str(line.received), str(line.returned)),
         )
+    for share in total.allowances:
+        amount, reason = format_amount(-share.amount_minor, order.currency), escape_csv_formula(share.reason)
+        tax_cells = _format_tax(share.tax, tax_included=True)
+        yield *order_cells, DISCOUNT_SKU, reason, "1", amount, amount, order.currency, *tax_cells, "", "", ""
     method = order.shipping_method
     if method is not None and order.has_shipping_fee and is_sold:
         parts = [(share.amount_minor, share.tax) for share in total.shipping] or [(0, TaxRate(TaxCategory.UNKNOWN))]

@@ -16,9 +16,10 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.amendments.views import translate_reason
 from coopnode.sales.group_buys.labels import AUTOMATIC_MESSAGES
 from coopnode.sales.guests import messages as guest_messages
-from coopnode.sales.orders.notifications import EXPIRY_EVENT
+from coopnode.sales.orders.notifications import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
     MINIMUM_QUANTITY,
@@ -68,6 +69,8 @@ def get_next_action_label(kind: str) -> str:
         OrderEventKind.REFUND: _("Issue refund"),
         OrderEventKind.PLACE_ORDER: _("Review quote"),
         OrderEventKind.RECEIVE: _("Confirm receipt"),
+        OrderEventKind.ACCEPT_AMENDMENT: _("Review change"),
+        OrderEventKind.CREDIT_NOTE: _("Create credit note"),
     }
     return labels.get(OrderEventKind(kind), "") if kind else ""
 
@@ -115,6 +118,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Rejected")
         case OrderEventKind.CANCEL:
             return _("Canceled") + _format_partial_suffix(order, body)
+        case OrderEventKind.AMEND | OrderEventKind.ACCEPT_AMENDMENT | OrderEventKind.REJECT_AMENDMENT:
+            return _describe_amendment(order, event)
         case OrderEventKind.SHIPMENT:
             return _describe_shipment(order, body)
         case OrderEventKind.RECEIVE:
@@ -163,7 +168,8 @@ def get_event_text(event: OrderEvent) -> str:
         ),
     }
     return "\n".join(
-        translations.get(text) or (_(text) if text in AUTOMATIC_MESSAGES | guest_messages.AUTOMATIC_MESSAGES else text)
+        translations.get(text)
+        or (_(text) if text in AUTOMATIC_MESSAGES | guest_messages.AUTOMATIC_MESSAGES else translate_reason(text))
         for text in texts
         if isinstance(text, str)
     )
@@ -231,6 +237,8 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             else _("A new order is waiting for your confirmation."),
             EXPIRY_EVENT: _("{order} has expired, and its items are available again.", order=order_label),
             OrderEventKind.CANCEL: _("{order}: the customer canceled items.", order=order_label),
+            OrderEventKind.ACCEPT_AMENDMENT: _("{order}: the customer accepted your change.", order=order_label),
+            OrderEventKind.REJECT_AMENDMENT: _("{order}: the customer declined your change.", order=order_label),
             OrderEventKind.COMMENT: _("{order}: the customer sent you a message.", order=order_label),
             OrderEventKind.RECEIVE: _("{order}: the customer received the goods.", order=order_label),
             OrderEventKind.REQUEST_RETURN: _("{order}: the customer requested a return.", order=order_label),
@@ -246,6 +254,9 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.REJECT: _("{name} could not accept {order}.", name=name, order=order_label),
             OrderEventKind.ACCEPT: _("{name} has accepted {order}.", name=name, order=order_label),
             OrderEventKind.CANCEL: _("{name} canceled items in {order}.", name=name, order=order_label),
+            PROPOSAL_EVENT: _("{name} asks you to approve a change to {order}.", name=name, order=order_label),
+            OrderEventKind.AMEND: _("{name} changed {order}.", name=name, order=order_label),
+            OrderEventKind.REJECT_AMENDMENT: _("{name} withdrew a change to {order}.", name=name, order=order_label),
             OrderEventKind.SHIPMENT: _("{name} has a shipping update for {order}.", name=name, order=order_label),
             OrderEventKind.RECEIVE_RETURN: _("{name} received your return for {order}.", name=name, order=order_label),
             OrderEventKind.PAYMENT_REMINDER: _("{name} reminds you to pay for {order}.", name=name, order=order_label),
@@ -253,16 +264,43 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
             OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
         }
-    return labels[OrderEventKind(kind)]
+    return labels[kind]
 
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:
     """Format quantities as "2 × Flour, 1 × Salt", abbreviating long lists."""
-    items = [f"{format_number(quantity)} × {order.lines[number].quoted['title']}" for number, quantity in rows]
+    return _format_items((order.lines[number].quoted["title"], quantity) for number, quantity in rows)
+
+
+def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
+    items = [f"{format_number(quantity)} × {title}" for title, quantity in rows]
     if len(items) > _MAX_TITLES + 1:
         hidden_count = len(items) - _MAX_TITLES
         items[_MAX_TITLES:] = [ngettext("{number} more", "{number} more", hidden_count)]
     return ", ".join(items)
+
+
+def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
+    body = event.message.body
+    if event.kind is OrderEventKind.ACCEPT_AMENDMENT:
+        return _("Change accepted")
+    if event.kind is OrderEventKind.REJECT_AMENDMENT:
+        return _("Change declined") if event.side is OrderSide.BUYER else _("Change withdrawn")
+    total = _format_amount(order, body["total_minor"])
+    label = (
+        _("Change proposed, new total {amount}", amount=total)
+        if event.is_proposal
+        else _("Order changed, new total {amount}", amount=total)
+    )
+    changed = [
+        {**order.lines[change["line"]].quoted, "quantity": change["quantity"]}
+        for change in body.get("changes", ())
+        if "quantity" in change and change["line"] < len(order.lines)
+    ]
+    items = _format_items(
+        (line["title"], decode_decimal(line["quantity"])) for line in (*changed, *body.get("additions", ()))
+    )
+    return f"{label}: {items}" if items else label
 
 
 def _describe_shipment(order: OrderState, body: Mapping[str, Any]) -> str:

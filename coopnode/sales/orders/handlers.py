@@ -13,10 +13,11 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
-from coopnode.protocol.orders import events
+from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
+from coopnode.sales.amendments.drafts import REPRICED_MESSAGE
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
@@ -125,10 +126,16 @@ def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None
 
 def get_next_action(order: OrderState, side: OrderSide) -> str:
     """Return the order event that the buyer or seller (*side*) is expected to send next, or ""."""
-    if side is OrderSide.BUYER:
-        if order.status is OrderStatus.QUOTED:
-            return events.OrderEventKind.PLACE_ORDER
-        return events.OrderEventKind.RECEIVE if order.status is OrderStatus.SHIPPED else ""
+    if side is OrderSide.SELLER:
+        return _get_next_seller_action(order)
+    if order.pending_amendment is not None:
+        return events.OrderEventKind.ACCEPT_AMENDMENT
+    if order.status is OrderStatus.QUOTED:
+        return events.OrderEventKind.PLACE_ORDER
+    return events.OrderEventKind.RECEIVE if order.status is OrderStatus.SHIPPED else ""
+
+
+def _get_next_seller_action(order: OrderState) -> str:
     if any(line.returning for line in order.lines):
         return events.OrderEventKind.RECEIVE_RETURN
     if order.dispute and not _has_replied_to_dispute(order):
@@ -138,10 +145,11 @@ def get_next_action(order: OrderState, side: OrderSide) -> str:
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
     if order.foreign_balances or (order.balance_due_minor < 0 and not is_negotiating):
         return events.OrderEventKind.REFUND
-    return {
+    fulfillment = {
         OrderStatus.ORDERED: events.OrderEventKind.ACCEPT.value,
-        OrderStatus.ACCEPTED: events.OrderEventKind.SHIPMENT.value,
-    }.get(order.status, "")
+        OrderStatus.ACCEPTED: "" if order.pending_amendment else events.OrderEventKind.SHIPMENT.value,
+    }.get(order.status)
+    return fulfillment or (events.OrderEventKind.CREDIT_NOTE if invoices.list_invoices_to_credit(order) else "")
 
 
 def _has_replied_to_dispute(order: OrderState) -> bool:
@@ -230,6 +238,7 @@ def should_resend(message: DirectMessage) -> bool:
     body = message.body
     return (
         body.get("event") != events.OrderEventKind.QUOTE
+        and body.get("reason") != REPRICED_MESSAGE
         and body.get("reason") not in seller_automation.AUTOMATIC_MESSAGES | group_buy_labels.AUTOMATIC_MESSAGES
         and body.get("reason", body.get("text")) not in guest_messages.AUTOMATIC_MESSAGES
     )

@@ -27,6 +27,8 @@ NOTIFIABLE_EVENTS = {
         {
             OrderEventKind.PLACE_ORDER,
             OrderEventKind.CANCEL,
+            OrderEventKind.ACCEPT_AMENDMENT,
+            OrderEventKind.REJECT_AMENDMENT,
             OrderEventKind.COMMENT,
             OrderEventKind.RECEIVE,
             OrderEventKind.REQUEST_RETURN,
@@ -42,6 +44,8 @@ NOTIFIABLE_EVENTS = {
                 OrderEventKind.REJECT,
                 OrderEventKind.ACCEPT,
                 OrderEventKind.CANCEL,
+                OrderEventKind.AMEND,
+                OrderEventKind.REJECT_AMENDMENT,
                 OrderEventKind.SHIPMENT,
                 OrderEventKind.RECEIVE_RETURN,
                 OrderEventKind.REFUND,
@@ -58,6 +62,8 @@ OPT_IN_EVENT = "email_opt_in"
 """Pseudo event for the email that asks a guest to confirm their address."""
 EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
+PROPOSAL_EVENT = "amendment_proposal"
+"""Pseudo event for an amendment that needs the buyer's consent."""
 MAX_OPT_IN_REQUESTS, OPT_IN_WINDOW_MS = 3, 24 * 3600 * 1000
 """Rate limit for confirmation emails per address."""
 _CODE_BYTES = 16
@@ -86,7 +92,7 @@ def queue_order_notifications(
                 mailbox.context.config, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in
             )
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
-            notices.add(thread_id, recipient, kind, now_ms, channels)
+            notices.add(thread_id, recipient, PROPOSAL_EVENT if event.is_proposal else kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
     return max(processed_count, len(counterparty_events))

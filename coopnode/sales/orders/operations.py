@@ -44,6 +44,7 @@ from coopnode.sales.orders.rpc_schemas import (
     OutboxView,
     SubmitOrderAction,
 )
+from coopnode.sales.payments import recording
 from coopnode.sales.payments import status as payment_status
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
@@ -175,15 +176,9 @@ def submit_order_action(
             choices=", ".join(sorted(MANUAL_EVENTS)),
         )
     mailbox, side, kind = MessageBox(tx, context), get_order_side(row.side), OrderEventKind(request.action)
-    if (
-        request.expected_version is not None
-        and kind is not OrderEventKind.COMMENT
-        and views.get_order_version(load_order(mailbox, row.thread_id)) != request.expected_version
-    ):
-        raise InvalidInputError(
-            "This order has changed since you viewed it. Nothing was done; review it and try again."
-        )
-    send_order_event(mailbox, row.thread_id, side, kind, request.data)
+    if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
+        check_version(load_order(mailbox, row.thread_id), request.expected_version)
+    send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side), mailbox.post_commit
 
 
@@ -239,6 +234,14 @@ def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     return order
 
 
+def check_version(order: OrderState, expected_version: int | None) -> None:
+    """Raise InvalidInputError if an order has changed since the user saw it. None skips the check."""
+    if expected_version not in (None, views.get_order_version(order)):
+        raise InvalidInputError(
+            "This order has changed since you viewed it. Nothing was done; review it and try again."
+        )
+
+
 def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> OrderView:
     """Return an order as its buyer or seller currently sees it. Raises NotFoundError."""
     catalog = CatalogReader(mailbox.tx, mailbox.context)
@@ -253,10 +256,11 @@ def send_order_event(
     fields: Mapping[str, Any],
     *,
     billing: BillingDetails | None = None,
+    keep_price: bool = False,
 ) -> None:
     """Send an order event as the buyer or seller on this node. Raises InvalidInputError if it would be rejected.
 
-    *billing* corrects the buyer's details on an invoice.
+    *billing* corrects the buyer's details on an invoice. *keep_price* is as in `SubmitOrderAction`.
     """
     thread = mailbox.load_thread(thread_id)
     order = load_order(mailbox, thread_id)
@@ -276,6 +280,10 @@ def send_order_event(
         return  # double submission
     if side is OrderSide.SELLER and kind in REQUIRES_SYNC:
         seller_automation.require_synced(mailbox.context)
+    if kind is OrderEventKind.SHIPMENT and order.pending_amendment is not None and "shipment" not in fields:
+        raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
+    if "amendment" in fields:
+        fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
     _validate_event(order, side, kind, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
         seller_automation.check_can_accept(
@@ -290,6 +298,8 @@ def send_order_event(
             body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
             sender, recipient = (order.buyer, order.seller) if side is OrderSide.BUYER else (order.seller, order.buyer)
             events.parse_event_kind(body)
+            if kind is OrderEventKind.REFUND and not keep_price:
+                recording.discount_refund(mailbox, thread_id, order, body)
             message = mailbox.send(
                 events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1]
             )
@@ -308,6 +318,14 @@ def send_order_event(
             detail=event.detail,
             code=event.reason.value,
         )
+
+
+def parse_message_id(text: object) -> bytes:
+    """Return the ID of a quote or amendment that a client sent in hex. Anything else gives an ID that matches none."""
+    try:
+        return bytes.fromhex(str(text))
+    except ValueError:
+        return b""
 
 
 def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]) -> None:

@@ -17,6 +17,7 @@ from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import order_proof
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.amendments.views import list_discounts
 from coopnode.sales.orders import descriptions, views
 from coopnode.sales.payments import views as payment_views
 from coopnode.storage import Transaction
@@ -70,6 +71,7 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
             }
             for line in order.total.lines
         ],
+        "discounts": list_discounts(order),
         "shipping_method": {
             "name": method["name"],
             "fee": views.build_optional_price(method["fee_minor"], order.currency),

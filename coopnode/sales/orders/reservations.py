@@ -6,7 +6,7 @@ the order's state, so updates are idempotent. The single writer thread prevents 
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from decimal import Decimal
 
@@ -16,6 +16,8 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import EventBody, OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -210,13 +212,29 @@ def _sum_quantities_milli(lines: Iterable[EventBody]) -> Mapping[str, int]:
     return quantities
 
 
+def get_committed_quantity(order: OrderState, sku: str) -> Quantity:
+    """Return how much of a SKU an order has shipped, will ship, or holds for a pending amendment."""
+    return decode_decimal(Decimal(_get_committed_quantities(order).get(sku, 0)) / 1_000)
+
+
+def _get_committed_quantities(order: OrderState) -> Counter[str]:
+    def count(state: OrderState) -> Counter[str]:
+        return Counter(_sum_quantities_milli({**line.quoted, "quantity": line.supplied} for line in state.lines))
+
+    pending = order.pending_amendment
+    return count(order) if pending is None else count(order) | count(preview_amendment(order, pending.body))
+
+
 def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
-    """Return the sold quantity per SKU in thousandths, whether shipped or not."""
-    quantities: defaultdict[str, int] = defaultdict(int)
-    for line in order.lines:
-        if not is_deposit(line.quoted):
-            quantities[line.quoted["sku"]] += int((line.accepted - line.canceled - line.returned) * 1_000)
-    return quantities
+    """Return what an order has taken from stock per SKU, in thousandths: its goods, less restocked returns."""
+    restocked = (
+        {**order.lines[number].quoted, "quantity": quantity}
+        for event in order.history
+        if event.reason is None and event.kind is OrderEventKind.RECEIVE_RETURN
+        if event.message.body.get("restock", True)
+        for number, quantity in event.message.body["lines"]
+    )
+    return _get_committed_quantities(order) - Counter(_sum_quantities_milli(restocked))
 
 
 def _get_reservation_expiry(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> int:

@@ -17,6 +17,8 @@ from coopnode.protocol.decimals import ExactNumber, Quantity
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
 from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.schemas import (
+    AmendmentSchema,
+    OrderDiscountSchema,
     OrderEventSchema,
     OrderLineSchema,
     PendingMessageSchema,
@@ -86,6 +88,10 @@ class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
     tax_bp: ExactNumber | None
     tax_included: bool
     ordered: Quantity
+    supplied: Quantity
+    """Accepted and not canceled."""
+    max_quantity: Quantity
+    """The most that the seller can supply without the buyer's consent."""
     invoiced: Quantity
     uninvoiced: Quantity
     """Negative if invoiced items were canceled or returned."""
@@ -198,6 +204,13 @@ class OrderView(Struct, kw_only=True):
     currency: str
     requested_items: list[RequestedItem]
     lines: list[OrderLineView]
+    discounts: list[OrderDiscountSchema]
+    pending_amendment: AmendmentSchema | None
+    unmet_minimums: list[Message]
+    """The seller's minimums that the order has fallen below. Shown only to the seller."""
+    needs_credit_note: bool
+    """Whether an invoice charges for something that has since been canceled, returned, repriced or discounted."""
+    needs_invoice: bool
     shipping_method: ShippingOptionSchema | None
     collector: str | None
     """The member that picks up the goods for the buyer."""
@@ -297,6 +310,8 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
     side: str = ""
     expected_version: int | None = None
     """The version that the user saw. The action fails if the order has changed, which prevents double submission."""
+    keep_price: bool = False
+    """For a refund that is not due: have the buyer owe the amount again, instead of lowering the price by it."""
 
 
 class CustomerErasure(Struct):

@@ -11,17 +11,16 @@ from collections.abc import Mapping
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.group_buys import GROUP_BUY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
+from coopnode.sales.amendments import repricing
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
@@ -29,14 +28,10 @@ from coopnode.sales.guests import expiry
 from coopnode.sales.guests import limits as guest_limits
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.invoices import issuing
-from coopnode.sales.orders import commissions, customers, loading, notifications, reservations, tax_exemptions
+from coopnode.sales.orders import commissions, customers, notifications, pricing, reservations
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
     SOLD_OUT,
-    AvailabilityLookup,
-    QuoteDraft,
-    apply_destination_rates,
-    compute_quote,
 )
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments import stripe_account
@@ -87,6 +82,9 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
             _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
             return
+    if (amendment := repricing.reprice_after_cancellation(mailbox, order)) is not None:
+        _send_event(mailbox, thread_id, order, amendment)
+        return
     reservations.sync_order_stock(mailbox, thread_id, order)
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     commissions.report_commission(mailbox, thread_id, order)
@@ -122,7 +120,7 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     if "stops" in order.request:
         draft = pickup_routes.quote_pickup_route(tx, context, order.request)
     else:
-        draft = _price_order(
+        draft = pricing.price_request(
             mailbox, terms, order, lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id)
         )
     if not draft.lines or not context.require_membership().roster.can_sell(context.member_id):
@@ -201,27 +199,11 @@ def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
             return False
     if context.env.now_ms() <= int(order.quote["until_ms"]):
         return True
-    current = _price_order(mailbox, terms, order, lambda _: None)
+    current = pricing.price_request(mailbox, terms, order, lambda _: None)
     return (list(current.lines), list(current.shipping_methods)) == (
         order.quote["lines"],
         order.quote["shipping_methods"],
     )
-
-
-def _price_order(
-    mailbox: MessageBox, terms: SellerTerms, order: OrderState, get_available: AvailabilityLookup
-) -> QuoteDraft:
-    assert order.request is not None, "an order always starts with a request"
-    draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(terms, order))
-    draft = tax_exemptions.apply_tax_exemption(
-        mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft
-    )
-    return apply_destination_rates(terms, order.request, draft)
-
-
-def _get_discount_buyer(terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:
-    """Return the buyer data that member discount rules are matched against, or None for a guest."""
-    return None if order.buyer[-1] else terms.get_discount_buyer(get_party_member_id(order.buyer))
 
 
 def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: dict[str, object]) -> None:

@@ -23,7 +23,7 @@ from coopnode.storage import Transaction
 
 CROSS_BORDER_CATEGORIES = {"goods": TaxCategory.INTRA_COMMUNITY.value, "services": TaxCategory.REVERSE_CHARGE.value}
 """Tax category by the seller's cross-border setting."""
-_SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
+SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 """Request fields that mark an order shared by several buyers."""
 
 
@@ -36,7 +36,7 @@ def apply_tax_exemption(
         tax_ids.get_vat_country(settings.vat_id),
         tax_ids.get_vat_country(_normalize_vat_id(vat_id)),
     )
-    if not seller_country or not quote.lines or _SHARED_ORDER_FIELDS & request.keys():
+    if not seller_country or not quote.lines or SHARED_ORDER_FIELDS & request.keys():
         return quote
     country = request.get("country", "")
     shipped_methods = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)

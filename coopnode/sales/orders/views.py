@@ -10,12 +10,11 @@ from collections.abc import Sequence
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
-from coopnode.common import i18n
 from coopnode.common.money import format_minor
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.orders import commissions, transitions
+from coopnode.protocol.orders import amendments, commissions, invoices, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import (
@@ -30,6 +29,8 @@ from coopnode.protocol.orders.models import (
 from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
+from coopnode.sales.amendments import repricing
+from coopnode.sales.amendments import views as amendment_views
 from coopnode.sales.guests import expiry
 from coopnode.sales.invoices import builder
 from coopnode.sales.orders import descriptions, handlers, loading
@@ -87,6 +88,7 @@ def build_order_view(
     counterparty = seller_id if side is OrderSide.BUYER else get_party_member_id(order.buyer)
     request, placement = order.request or {}, order.placement or {}
     quote, collector_id = _build_quote(order, mailbox.context.env.now_ms()), placement.get("collector")
+    method, pending = order.shipping_method, order.pending_amendment
     return OrderView(
         id=thread_id.hex(),
         side=side.value,
@@ -97,14 +99,20 @@ def build_order_view(
         member_name=catalog.get_member_name(counterparty),
         for_guest=bool(request.get("guest")),
         next_action=str(handlers.get_next_action(order, side)),
-        allowed_actions=sorted(kind.value for kind in transitions.get_allowed_events(side, order.status)),
+        allowed_actions=_list_allowed_actions(order, side),
         currency=currency,
         requested_items=[
             RequestedItem(sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity))
             for sku, quantity in request["items"]
         ],
         lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],
-        shipping_method=quote.shipping_methods[placement["shipping_method"]] if quote and placement else None,
+        discounts=amendment_views.list_discounts(order),
+        pending_amendment=pending and amendment_views.build_amendment_view(order, pending.body, pending.message_id),
+        unmet_minimums=repricing.list_unmet_minimums(mailbox, order) if side is OrderSide.SELLER else [],
+        needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
+        needs_invoice=bool(order.number)
+        and (any(line.uninvoiced > 0 for line in order.lines) or invoices.can_invoice_shipping(order)),
+        shipping_method=None if method is None else build_shipping_option(method, total.total_minor, currency),
         collector=None if collector_id is None else collector_id.hex(),
         collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
         pickups=[
@@ -199,6 +207,13 @@ def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
     )
 
 
+def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:
+    kinds = transitions.get_allowed_events(side, order.status)
+    if order.pending_amendment is None:
+        kinds -= {OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.REJECT_AMENDMENT}
+    return sorted(kind.value for kind in kinds)
+
+
 def _build_tax_rates(total: OrderTotal, currency: str) -> list[TaxRateTotal]:
     return [
         TaxRateTotal(
@@ -216,9 +231,7 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineVie
     return OrderLineView(
         line=number,
         sku=quoted["sku"],
-        title=i18n._("Deposit: {title}", title=order.lines[number - 1].quoted["title"])
-        if is_deposit(quoted)
-        else quoted["title"],
+        title=amendment_views.get_line_title(order, number),
         quantity=quantity,
         unit_price=UnitPriceSchema.from_line(quoted, order.currency),
         amount=PriceSchema.from_minor(compute_line_amount(quoted, quantity), order.currency),
@@ -230,6 +243,8 @@ def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineVie
         tax_bp=decode_decimal(quoted["tax_bp"]) if "tax_bp" in quoted else None,
         tax_included=is_tax_included(quoted),
         ordered=line.ordered,
+        supplied=line.supplied,
+        max_quantity=amendments.get_max_quantity(line),
         accepted=line.accepted,
         canceled=line.canceled,
         fulfilled=line.fulfilled,

@@ -13,8 +13,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.orders.operations import find_order
-from coopnode.sales.orders.views import get_order_version
+from coopnode.sales.orders.operations import check_version, find_order
 from coopnode.sales.payments import methods, recording, stripe_account
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
@@ -79,10 +78,7 @@ def refund_card_payment(
     """Queue a refund through Stripe and return its amount."""
     mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
     order, task = recording.load_sale(mailbox, thread_id), tx.payment_tasks.get(thread_id)
-    if request.expected_version not in (None, get_order_version(order)):
-        raise InvalidInputError(
-            "This order has changed since you viewed it. Nothing was done; review it and try again."
-        )
+    check_version(order, request.expected_version)
     if task is not None and task.refund_key:
         raise InvalidInputError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
     refundable_minor = stripe_account.get_refundable_minor(order)

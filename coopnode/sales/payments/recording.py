@@ -7,6 +7,7 @@ order does not need shows as a refund due.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -19,6 +20,7 @@ from coopnode.protocol.orders import events, payments, reducer
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.amendments import drafts
 from coopnode.sales.orders import loading
 
 
@@ -98,6 +100,16 @@ def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, 
         ) from error
 
 
+def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, refund: Json) -> None:
+    """Lower the price by the part of a refund that is not due, so that the buyer does not owe it again.
+
+    Call it before sending the `refund` event.
+    """
+    with suppress(ProtocolError):  # sending the refund reports it
+        if (amendment := drafts.build_refund_discount(order, refund)) is not None:
+            send_seller_event(mailbox, thread_id, order, amendment)
+
+
 def _record(mailbox: MessageBox, thread_id: bytes, kind: OrderEventKind, transaction: ReportedTransaction) -> bool:
     order = load_sale(mailbox, thread_id)
     if transaction.payment_id and payments.has_payment(order, transaction.payment_id):
@@ -112,5 +124,7 @@ def _record(mailbox: MessageBox, thread_id: bytes, kind: OrderEventKind, transac
         body["currency"] = transaction.currency
     if transaction.paid_ms is not None:
         body["paid_ms"] = transaction.paid_ms
+    if kind is OrderEventKind.REFUND:
+        discount_refund(mailbox, thread_id, order, body)
     send_seller_event(mailbox, thread_id, order, body)
     return True

@@ -14,7 +14,7 @@ from coopnode.web.admin.auth import Form
 
 QUANTITY_PREFIX = "quantity"
 """Followed by the line number, names the quantity field of an order line."""
-TEXT_FIELDS = ("text", "reason", "carrier", "tracking_number", "location", "method", "status")
+TEXT_FIELDS = ("text", "reason", "carrier", "tracking_number", "location", "method", "status", "amendment")
 NUMBER_FIELDS = ("shipment", "shipping_method", "payment_method")
 
 
@@ -27,6 +27,8 @@ def parse_event_data(form: Form) -> Json:
             data["amount_minor"] = money.parse_amount(form["amount"], form.get("currency", ""))
         except ParseError as error:
             raise InvalidInputError("{reason:sentence}", reason=error) from error
+    if "restock" in form:
+        data["restock"] = form["restock"] == "yes"
     if form.get("foreign_currency"):
         data["currency"] = form.get("currency", "")
     rows = [

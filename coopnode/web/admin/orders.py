@@ -88,7 +88,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             version = int(form["version"]) if form.get("version", "").isdecimal() else None
             data = order_forms.parse_event_data(form)
             await admin.node.execute(
-                SubmitOrderAction(order, form.get("action", ""), data, form.get("side", ""), version)
+                SubmitOrderAction(
+                    order, form.get("action", ""), data, form.get("side", ""), version, "keep_price" in form
+                )
             )
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:

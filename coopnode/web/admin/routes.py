@@ -12,6 +12,7 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin import (
+    amendments,
     dashboard,
     discounts,
     feeds,
@@ -65,6 +66,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         taxes,
         discounts,
         invoices,
+        amendments,
         treasury,
         treasury_statements,
         guide_page_editor,

@@ -82,6 +82,10 @@ def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
         )
     if order.is_expired:
         return BuyerOrderStatus(_("expired"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay."))
+    if order.pending_amendment is not None:
+        return BuyerOrderStatus(
+            _("action needed"), STYLE_ACTION, _("The seller has proposed a change. Please review it.")
+        )
     if order.is_waiting_for_stops:
         return BuyerOrderStatus(
             _("pending"),

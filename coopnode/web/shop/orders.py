@@ -46,6 +46,8 @@ BUYER_EVENT_KINDS = frozenset(
     (
         OrderEventKind.PLACE_ORDER,
         OrderEventKind.CANCEL,
+        OrderEventKind.ACCEPT_AMENDMENT,
+        OrderEventKind.REJECT_AMENDMENT,
         OrderEventKind.RECEIVE,
         OrderEventKind.REQUEST_RETURN,
         OrderEventKind.DISPUTE,
@@ -316,6 +318,8 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
             "total_minor": _parse_int(minor),
             "quote": form.get("quote", ""),
         } | ({"payment_method": _parse_int(form["payment_method"])} if "payment_method" in form else {})
+    if kind in (OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.REJECT_AMENDMENT):
+        return kind, {"amendment": form.get("amendment", "")}
     if kind in (OrderEventKind.COMMENT, OrderEventKind.DISPUTE) and not text:
         raise InvalidInputError("Enter a message.")
     data: dict[str, Any] = {}

@@ -1,0 +1,121 @@
+"""Draft amendments by editing a copy of the order. Pure functions; `build_event` turns the result into an event."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from fractions import Fraction
+from typing import Any
+
+from coopnode.common.schemas import Json
+from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.decimals import PRICE_PLACES, encode_decimal, round_to_places
+from coopnode.protocol.orders import reducer
+from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import EventBody, OrderState, get_price
+from coopnode.protocol.orders.totals import PricedLine, compute_total, is_deposit, is_tax_included
+from coopnode.protocol.orders.transitions import OrderSide
+
+REPRICED_MESSAGE = "Quantity prices and shipping were recalculated after your cancellation."
+"""The reason of the amendment that follows a buyer's partial cancellation. Translated by exact match."""
+
+
+def build_event(order: OrderState, draft: OrderState, reason: str = "") -> Json | None:
+    """Return the `amend` event that turns *order* into *draft*, or None if they do not differ."""
+    changes = []
+    for number, (before, after) in enumerate(zip(order.lines, draft.lines, strict=False)):
+        change: Json = {} if after.supplied == before.supplied else {"quantity": encode_decimal(after.supplied)}
+        if after.quoted != before.quoted:
+            change["price"] = get_price(after.quoted)
+        if change and not is_deposit(before.quoted):
+            changes.append({"line": number, **change})
+    old_fee, fee = (_get_fee(state.shipping_method or {}) for state in (order, draft))
+    fields = {
+        "additions": [line.quoted for line in draft.lines[len(order.lines) :]],
+        "changes": changes,
+        "shipping": None if fee == old_fee else fee,
+    }
+    if not any(fields.values()):
+        return None
+    body = {"event": OrderEventKind.AMEND.value, "total_minor": draft.total.total_minor}
+    return body | {name: value for name, value in (fields | {"reason": reason}).items() if value}
+
+
+def set_prices(order: OrderState, prices: Mapping[int, EventBody]) -> OrderState:
+    """Return the order with new price fields for some line numbers."""
+    return preview_amendment(order, {"changes": [{"line": line, "price": price} for line, price in prices.items()]})
+
+
+def set_shipping_fee(order: OrderState, method: EventBody) -> OrderState:
+    """Return the order with the `fee_minor` and `tax_included` of *method*."""
+    return preview_amendment(order, {"shipping": method})
+
+
+def get_goods_minor(order: OrderState, sku: str = "") -> int:
+    """Return what the buyer pays for all goods or for one SKU, including tax but not deposits."""
+    return sum(line.gross_minor - line.allowance_minor for line in _get_goods(order, sku).values())
+
+
+def get_max_discount_minor(order: OrderState, sku: str = "") -> int:
+    """Return the highest possible discount: the price of one SKU, or else of all goods and shipping."""
+    return get_goods_minor(order, sku) + (0 if sku else _get_shipping_minor(order))
+
+
+def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: str = "") -> OrderState:
+    """Return the order with its total lowered by *amount_minor*, which is at most `get_max_discount_minor`.
+
+    The amount is spread over the goods in proportion to their price, so that each tax rate bears its share, and goods
+    that come back are refunded at what was paid for them. The rest comes off the shipping fee.
+    """
+    goods, goods_minor = _get_goods(order, sku), min(amount_minor, get_goods_minor(order, sku))
+    if rest_minor := amount_minor - goods_minor:
+        order = set_shipping_fee(order, {"fee_minor": _get_shipping_minor(order) - rest_minor})
+    if not goods_minor:
+        return order
+    parts = allocate_by_weight(goods_minor, [line.gross_minor - line.allowance_minor for line in goods.values()])
+    label = {"allowance_reason": reason} if reason else {}
+    prices = {
+        number: price_with_allowance(line, line.allowance_minor + part_minor) | label
+        for (number, line), part_minor in zip(goods.items(), parts, strict=True)
+        if part_minor
+    }
+    return set_prices(order, prices)
+
+
+def remove_discounts(order: OrderState) -> OrderState:
+    """Return the order without any allowances."""
+    prices = (get_price(line.quoted).items() for line in order.lines)
+    kept = ({name: value for name, value in price if not name.startswith("allowance_")} for price in prices)
+    return set_prices(order, {n: price for n, price in enumerate(kept) if not is_deposit(order.lines[n].quoted)})
+
+
+def price_with_allowance(line: PricedLine, amount_minor: int) -> Json:
+    """Return a line's price fields with an allowance of *amount_minor* for its whole quantity."""
+    unit_minor = round_to_places(amount_minor * line.base_quantity / Fraction(line.quantity), PRICE_PLACES)
+    return get_price(line.quoted) | {"allowance_minor": encode_decimal(unit_minor)}
+
+
+def build_refund_discount(order: OrderState, refund: EventBody) -> Json | None:
+    """Return the amendment that keeps a `refund` event from leaving the buyer in debt, or None if none is needed.
+
+    Deposits are never discounted. Raises ProtocolError if the order would reject the refund.
+    """
+    refunded = reducer.validate_event(order, OrderSide.SELLER, refund)
+    debt_minor = refunded.balance_due_minor - max(order.balance_due_minor, 0)
+    if debt_minor <= 0 or not order.number:
+        return None
+    return build_event(order, add_discount(order, min(debt_minor, get_max_discount_minor(order))))
+
+
+def _get_goods(order: OrderState, sku: str) -> dict[int, PricedLine]:
+    lines = enumerate(order.total.lines)
+    return {n: line for n, line in lines if line.quantity and not line.is_deposit and sku in ("", line.quoted["sku"])}
+
+
+def _get_shipping_minor(order: OrderState) -> int:
+    total = order.total
+    return total.total_minor - compute_total((line.quoted, line.quantity) for line in total.lines).total_minor
+
+
+def _get_fee(method: EventBody) -> dict[str, Any]:
+    return {"fee_minor": method["fee_minor"], "tax_included": is_tax_included(method)}

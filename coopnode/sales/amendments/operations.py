@@ -1,0 +1,142 @@
+"""RPC operations that change an accepted order."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from fractions import Fraction
+
+from coopnode.catalog.unit_prices import get_quantity_step
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.money import format_money
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, round_half_up
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders import amendments, reducer, transitions
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import BP_SCALE, is_deposit
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.amendments import drafts, repricing, views
+from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders import reservations, seller_automation
+from coopnode.sales.orders.rpc_schemas import OrderView
+from coopnode.sales.payments import recording
+from coopnode.sales.schemas import AmendmentSchema
+from coopnode.storage import Transaction
+
+MAX_QUANTITY = 10**9
+
+
+def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAmendment) -> AmendmentSchema:
+    """Return what `amend_order` would change. Raises InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = recording.load_sale(mailbox, thread_id)
+    return views.build_amendment_view(order, _draft_event(mailbox, thread_id, order, request.changes))
+
+
+def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> tuple[OrderView, PostCommit]:
+    """Send an amendment, which replaces any pending one. Raises InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = recording.load_sale(mailbox, thread_id)
+    order_operations.check_version(order, request.expected_version)
+    seller_automation.require_synced(context)
+    recording.send_seller_event(mailbox, thread_id, order, _draft_event(mailbox, thread_id, order, request.changes))
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
+
+
+def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> Json:
+    try:
+        transitions.get_next_status(OrderSide.SELLER, OrderEventKind.AMEND, order.status)
+        draft = _change_quantities(mailbox, thread_id, order, changes)
+        if changes.remove_discounts:
+            draft = drafts.remove_discounts(draft)
+        if changes.shipping_fee_minor is not None:
+            if changes.shipping_fee_minor < 0:
+                raise InvalidInputError("The shipping fee cannot be negative.")
+            method = {**(draft.shipping_method or {}), "fee_minor": changes.shipping_fee_minor}
+            draft = drafts.set_shipping_fee(draft, method)
+        body = drafts.build_event(order, _add_discount(draft, changes), changes.reason.strip())
+        if body is None:
+            raise InvalidInputError("This would not change the order. Enter a quantity, a discount or a shipping fee.")
+        reducer.validate_event(order, OrderSide.SELLER, body)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+    return body
+
+
+def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> OrderState:
+    current = repricing.get_quantities(order)
+    if len(dict(changes.quantities)) < len(changes.quantities):
+        raise InvalidInputError("Enter each product only once.")
+    for _, quantity in changes.quantities:
+        if not (
+            Decimal(quantity).is_finite()
+            and 0 <= quantity <= MAX_QUANTITY
+            and quantity == round(quantity, QUANTITY_PLACES)
+        ):
+            raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
+    quantities = {sku: decode_decimal(quantity) for sku, quantity in changes.quantities if quantity != current.get(sku)}
+    if not quantities:
+        return order
+    if not repricing.has_catalog_prices(order):
+        raise InvalidInputError("The items of a group buy or pickup route cannot be changed. Cancel them instead.")
+    for sku, quantity in quantities.items():
+        _check_quantity(mailbox, thread_id, order, sku, quantity)
+    return repricing.change_quantities(mailbox, order, quantities, reprice=not changes.keep_prices)
+
+
+def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sku: str, quantity: Quantity) -> None:
+    """Raise InvalidInputError unless the seller can supply this quantity."""
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    line = next((line for line in order.lines if line.quoted["sku"] == sku and not is_deposit(line.quoted)), None)
+    listing = terms.get_listing(sku)
+    fields = (listing or {}) if line is None else line.quoted
+    if not fields:
+        raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(sku))
+    title, step = fields["title"], get_quantity_step(listing or fields)
+    if line is not None and quantity < line.fulfilled:
+        raise InvalidInputError(
+            "{number} of '{title}' have already shipped. Receive a return instead.", number=line.fulfilled, title=title
+        )
+    if "weight_tolerance_bp" not in fields and step == int(step) and quantity != int(quantity):
+        raise InvalidInputError("'{title}' is sold in whole units.", title=title)
+    if line is not None and quantity <= amendments.get_max_quantity(line):
+        return  # goods on the scales exist, whatever the stock count says
+    available = reservations.get_available_quantity(mailbox.tx, mailbox.context, terms, sku, thread_id)
+    if available is not None and quantity > reservations.get_committed_quantity(order, sku) + available:
+        raise InvalidInputError(
+            "Only {available} more of '{title}' are in stock. Enter a lower quantity or update your stock first.",
+            available=available,
+            title=title,
+        )
+
+
+def _add_discount(draft: OrderState, changes: OrderChanges) -> OrderState:
+    sku, amount_minor = changes.discount_sku, changes.discount_minor
+    if not (amount_minor or changes.discount_bp):
+        return draft
+    if sku and sku not in repricing.get_quantities(draft):
+        raise InvalidInputError("'{sku}' is not in this order.", sku=truncate_input(sku))
+    if changes.discount_bp:
+        if amount_minor or not (0 < changes.discount_bp <= BP_SCALE):
+            raise InvalidInputError("Enter the discount either as an amount or as a percentage of up to 100.")
+        amount_minor = round_half_up(Fraction(drafts.get_goods_minor(draft, sku) * changes.discount_bp, BP_SCALE))
+    limit_minor = drafts.get_max_discount_minor(draft, sku)
+    if not 0 < amount_minor <= limit_minor:
+        raise InvalidInputError(
+            "Enter an amount above zero and up to {limit}.", limit=format_money(limit_minor, draft.currency)
+        )
+    return drafts.add_discount(draft, amount_minor, changes.reason.strip(), sku)
+
+
+OPERATIONS = (query(PreviewAmendment, preview_amendment), mutation(AmendOrder, amend_order))

@@ -1,0 +1,28 @@
+"""Price goods for the buyer of one order, with their discounts, tax exemption and destination."""
+
+from __future__ import annotations
+
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders import loading, tax_exemptions
+from coopnode.sales.orders.quotes import AvailabilityLookup, QuoteDraft, apply_destination_rates, compute_quote
+
+
+def price_request(
+    mailbox: MessageBox, terms: SellerTerms, order: OrderState, get_available: AvailabilityLookup
+) -> QuoteDraft:
+    """Return the quote for an order's request under the seller's current terms."""
+    assert order.request is not None, "an order always starts with a request"
+    draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(terms, order))
+    draft = tax_exemptions.apply_tax_exemption(
+        mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft
+    )
+    return apply_destination_rates(terms, order.request, draft)
+
+
+def _get_discount_buyer(terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:
+    """Return the buyer data that member discount rules are matched against, or None for a guest."""
+    return None if order.buyer[-1] else terms.get_discount_buyer(get_party_member_id(order.buyer))
