@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from collections import Counter
 from dataclasses import dataclass, field
 from decimal import Decimal
@@ -12,6 +13,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.decimals import encode_decimal
+from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
@@ -23,6 +25,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     VoidInvoice,
 )
 from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, RemovePaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.rpc import rpc
@@ -186,7 +189,7 @@ class _Scenario:
         for option in options:
             listing |= option if rng.random() < 0.25 else {}
         if "deposit_minor" not in listing and rng.random() < 0.15:
-            listing |= {"unit": "KGM", "quantity_step": "0.05"}
+            listing |= {"unit": "KGM", "quantity_step": "0.05", "weight_tolerance_bp": 1_000}
             quantity = rng.choice((Decimal("0.35"), Decimal("2.5")))
         if not is_untaxed and rng.random() < 0.04:
             listing = {name: value for name, value in listing.items() if name != "tax_bp"}
@@ -210,8 +213,10 @@ class _Scenario:
         return customer
 
     def _invoice_and_credit(self, order: str) -> None:
+        if self.rng.random() < 0.3:
+            self._amend(order)
         rng, view = self.rng, self.env.view_order("anna", order)
-        goods = [line for line in view["lines"] if not line["is_deposit"]]
+        goods = [line for line in view["lines"] if line["quantity"] and not line["is_deposit"]]
         is_shipped = rng.random() < 0.7
         if is_shipped:
             self.env.send_event("anna", order, "shipment")
@@ -223,7 +228,7 @@ class _Scenario:
         self._issue(order)
         outcome = rng.random()
         if outcome < 0.25 and is_shipped:
-            line = rng.choice(view["lines"])
+            line = rng.choice([line for line in view["lines"] if line["quantity"]])
             self.env.send_event(
                 "anna",
                 order,
@@ -231,10 +236,53 @@ class _Scenario:
                 lines=[[line["line"], encode_decimal(min(Decimal(1), Decimal(line["quantity"])))]],
             )
             self.env.send_event("anna", order, "credit_note")
+        elif 0.25 <= outcome < 0.5:
+            (self._amend if outcome < 0.4 else self._refund_amount)(order)
+            while self.env.view_order("anna", order)["needs_credit_note"]:
+                self.env.send_event("anna", order, "credit_note")
+            if self.env.view_order("anna", order)["needs_invoice"]:
+                self._issue(order)
         elif outcome > 0.9:
             self._call(VoidInvoice, order=order)
         elif outcome > 0.8 and view["shipping_method"]["fee"]["minor"] and len(view["lines"]) == 1:
             self.env.send_event("anna", order, "credit_note", includes_shipping=True)
+
+    def _amend(self, order: str) -> None:
+        """Change an order at random, with the buyer's consent where it is needed."""
+        rng, view = self.rng, self.env.view_order("anna", order)
+        line = rng.choice([line for line in view["lines"] if line["quantity"] and not line["is_deposit"]])
+        is_untaxed = line["tax_bp"] is None and not view["tax_exemption"]
+        sku, quantity = self._add_listing(f"extra{len(view['lines'])}", view["currency"], is_untaxed)
+        addition, factor = [sku, encode_decimal(quantity)], Decimal("1.06") if isinstance(line["supplied"], str) else 2
+        options: list[dict[str, Any]] = [
+            {"quantities": [addition]},
+            {"quantities": [addition, [line["sku"], line["fulfilled"]]]},
+            {"quantities": [[line["sku"], encode_decimal(round(Decimal(line["supplied"]) * factor, 3))]]},
+            {"shipping_fee_minor": 250},
+        ]
+        if line["amount"]["minor"] >= 10:
+            options += [
+                {"discount_bp": rng.choice((1_000, 10_000)), "reason": "Goodwill & <more>"},
+                {"discount_bp": 3_333, "quantities": [addition]},
+                {"discount_minor": 3, "discount_sku": line["sku"]},
+            ]
+        try:
+            view = self.env.post.execute("anna", rpc(AmendOrder), order=order, changes=rng.choice(options))
+        except InvalidInputError as error:
+            if not re.search("taxed differently|would not change|above zero", str(error)):
+                raise
+        if pending := view["pending_amendment"]:
+            consent = {"action": "accept_amendment", "data": {"amendment": pending["id"]}, "side": "buyer"}
+            self.env.post.execute(
+                "anna" if view["for_guest"] else "bert", rpc(SubmitOrderAction), order=order, **consent
+            )
+
+    def _refund_amount(self, order: str) -> None:
+        view = self.env.view_order("anna", order)
+        if view["balance_due"]["minor"] > 0:
+            self.env.send_event("anna", order, "confirm_payment")
+        if amount_minor := view["total"]["minor"] // self.rng.choice((1, 4, 30)):
+            self.env.send_event("anna", order, "refund", amount_minor=amount_minor)
 
     def _issue(self, order: str, **data: Any) -> None:
         """Issue an invoice. If a tax rate is asked for, supply it half of the time."""

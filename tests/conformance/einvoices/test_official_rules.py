@@ -23,6 +23,9 @@ FEATURES = (
         "<cbc:BaseQuantity ",
         ">Deposit: ",
         '"KGM">0.35<',
+        ">Price reduction: ",
+        "<cbc:AllowanceTotalAmount ",
+        "<cbc:ID>extra",
     ),
 )
 

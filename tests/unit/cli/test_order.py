@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.p2p.cut_off import CUT_OFF_SINCE_KEY
+from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.orders import seller_automation
+from tests.support.rpc import rpc
 from tests.unit.cli.runner import NodeCli
 from tests.unit.sales import order_environment
 from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
@@ -182,3 +184,25 @@ def test_invalid_order_commands_are_reported(market: OrderEnvironment, args: tup
     order = market.buy()
     anna = open_offline_cli(market, "anna")
     assert message in anna.run_failing("order", *(order[:8] if word == "ORDER" else word for word in args))
+
+
+@pytest.mark.usefixtures("assume_synced")
+def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> None:
+    order, other = market.buy(("flour", 4)), market.buy(("flour", 4))
+    for name in (order, other):
+        market.send_event("anna", name, "accept")
+        market.post.execute("anna", rpc(AmendOrder), order=name, changes={"quantities": [["salt", 1]]})
+    anna, bert = open_offline_cli(market, "anna"), open_offline_cli(market, "bert")
+    assert "Salt: 0 -> 1" in bert.invoke("order", "show", order).stdout
+    assert bert.run_json("order", "accept-amendment", order, "--yes")["total"]["minor"] == 1_100
+    assert bert.run_json("order", "reject-amendment", other)["total"]["minor"] == 1_000
+    assert "No change to this order" in bert.run_failing("order", "accept-amendment", other)
+
+    preview = anna.run_json("order", "amend", order, "--line", "flour=0", "--line", "salt=2", "--dry-run")
+    assert (preview["needs_consent"], preview["total"]["after"]["minor"]) == (True, 200)
+    assert "with its new quantity" in anna.run_failing("order", "amend", order, "--line", "flour")
+    assert "Order changed, new total 9.00" in anna.invoke("order", "amend", order, "--discount", "10%").stdout
+    assert "Discount: -1.00" in anna.invoke("order", "show", order).stdout
+    assert anna.invoke("order", "confirm-payment", order).exit_code == 0
+    assert anna.run_json("order", "refund", order, "--amount", "3.00")["total"]["minor"] == 600
+    assert anna.run_json("order", "refund", order, "--amount", "1", "--keep-price")["balance_due"]["minor"] == 100

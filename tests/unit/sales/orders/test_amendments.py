@@ -20,7 +20,7 @@ from coopnode.sales.orders import descriptions
 from coopnode.sales.orders.rpc_schemas import ExportOrders, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.rpc import rpc
-from tests.unit.sales.order_environment import OrderEnvironment, create_environment
+from tests.unit.sales.order_environment import ADDRESS, OrderEnvironment, create_environment
 
 LISTINGS: dict[str, dict[str, Any]] = {
     "PAN": {"title": "Baking pan", "price_minor": 1_190},
@@ -51,7 +51,8 @@ def stock_shop(env: OrderEnvironment) -> None:
 
 
 def pick_up(shop: OrderEnvironment, *items: tuple[str, int | str]) -> str:
-    return shop.buy(*items, price_limit={"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"})
+    limit = {"max_total_minor": 10**6, "currency": "EUR", "shipping_method": "pick-up"}
+    return shop.buy(*items, price_limit=limit, customer={"name": "Clara Muster", "billing_address": ADDRESS})
 
 
 def amend(shop: OrderEnvironment, order: str, *quantities: tuple[str, int | str], **changes: Any) -> Any:

@@ -1,0 +1,78 @@
+"""A seller changes a guest's order, and the guest accepts. Screenshots go to build/pages."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from playwright.async_api import Page, expect
+
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders.buyer_automation import PriceLimit
+from tests.browser.test_order_admin import log_in
+from tests.browser.test_pages import SCREENSHOT_DIR, accessibility_violations
+from tests.unit.sales.order_environment import ADDRESS, create_environment
+from tests.unit.sales.orders.test_amendments import stock_shop
+from tests.unit.web.api.test_governance import serve_member
+
+TOKEN = "t" * 28
+
+
+async def check_page(page: Page, name: str) -> None:
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    for width in (1280, 390):
+        await page.set_viewport_size({"width": width, "height": 800})
+        await page.screenshot(path=SCREENSHOT_DIR / f"amendment-{name}-{width}.png", full_page=True)
+        assert await page.evaluate("document.documentElement.scrollWidth") <= width
+    assert not await accessibility_violations(page), name
+
+
+async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    stock_shop(market)
+    draft = SellerOrderDraft(
+        market.net["anna"].member_id, (("PAN", 2), ("CHEESE", 1)), PriceLimit(10**5, "EUR", "parcel")
+    )
+    customer = {"name": "Clara Muster", "email": "clara@example.org", "shipping_address": ADDRESS}
+    market.net.run_operation(
+        "anna", checkout.check_out, access_token=TOKEN, drafts=[draft], customer=customer, destination={}
+    )
+    async with serve_member(market.net) as shop:
+        await log_in(page, shop)
+        await page.goto(f"{shop.url}/admin/orders/2027-00001")
+        await page.get_by_role("button", name="Create invoice").click()
+        await page.get_by_role("link", name="Enter final weights").click()
+        await page.get_by_label("Baking pan PAN").fill("0")
+        await page.get_by_label("Enter the final weight").fill("1.04")
+        await page.get_by_label("SKU", exact=True).fill("MILK")
+        await page.get_by_label("Quantity", exact=True).fill("6")
+        await page.get_by_label("Discount", exact=True).fill("ten")
+        await page.get_by_label("Reason").fill("The pans are sold out.")
+        await page.get_by_role("button", name="Preview change").click()
+        await expect(page.get_by_text("Enter the discount as an amount")).to_be_visible()
+        await page.get_by_label("Discount", exact=True).fill("10%")
+        await page.get_by_role("button", name="Preview change").click()
+        await check_page(page, "preview")
+        await page.get_by_role("button", name="Ask customer to accept").click()
+        await expect(page.get_by_role("button", name="Withdraw change")).to_be_visible()
+        await check_page(page, "pending")
+
+        await page.goto(f"{shop.url}/order/{TOKEN}")
+        await check_page(page, "guest")
+        # 25.90 + 9.00, less 10 %, plus 1.50 deposit and 5.95 shipping
+        await page.get_by_role("button", name="38.86").click()
+        await expect(page.locator(".sum")).to_contain_text("38.86")
+
+        await page.goto(f"{shop.url}/admin/orders/2027-00001")
+        await page.get_by_role("button", name="Create credit note").click()
+        await page.get_by_role("button", name="Create invoice").click()
+        await page.get_by_role("button", name="Mark as shipped").click()
+        await page.locator("summary", has_text="Receive return").click()
+        await page.get_by_label("Milk MILK", exact=True).fill("1")
+        await page.get_by_role("button", name="Receive without restocking").click()
+        await expect(page.get_by_role("heading", name="Create credit note")).to_be_visible()
+        await check_page(page, "accepted")
+        await page.goto(f"{shop.url}/admin/orders/2027-00001/credit-note/2027-00002")
+        await expect(page.get_by_text("Price reduction: Cheese")).to_be_visible()
+        await check_page(page, "credit-note")
+    market.net.close()
