@@ -9,22 +9,13 @@ from playwright.async_api import Page, expect
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit
+from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
-from tests.browser.test_pages import SCREENSHOT_DIR, accessibility_violations
 from tests.unit.sales.order_environment import ADDRESS, create_environment
 from tests.unit.sales.orders.test_amendments import stock_shop
 from tests.unit.web.api.test_governance import serve_member
 
 TOKEN = "t" * 28
-
-
-async def check_page(page: Page, name: str) -> None:
-    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
-    for width in (1280, 390):
-        await page.set_viewport_size({"width": width, "height": 800})
-        await page.screenshot(path=SCREENSHOT_DIR / f"amendment-{name}-{width}.png", full_page=True)
-        assert await page.evaluate("document.documentElement.scrollWidth") <= width
-    assert not await accessibility_violations(page), name
 
 
 async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) -> None:
@@ -52,13 +43,13 @@ async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) 
         await expect(page.get_by_text("Enter the discount as an amount")).to_be_visible()
         await page.get_by_label("Discount", exact=True).fill("10%")
         await page.get_by_role("button", name="Preview change").click()
-        await check_page(page, "preview")
+        await check_page(page, "amendment-preview")
         await page.get_by_role("button", name="Ask customer to accept").click()
         await expect(page.get_by_role("button", name="Withdraw change")).to_be_visible()
-        await check_page(page, "pending")
+        await check_page(page, "amendment-pending")
 
         await page.goto(f"{shop.url}/order/{TOKEN}")
-        await check_page(page, "guest")
+        await check_page(page, "amendment-guest")
         # 25.90 + 9.00, less 10 %, plus 1.50 deposit and 5.95 shipping
         await page.get_by_role("button", name="38.86").click()
         await expect(page.locator(".sum")).to_contain_text("38.86")
@@ -71,8 +62,8 @@ async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) 
         await page.get_by_label("Milk MILK", exact=True).fill("1")
         await page.get_by_role("button", name="Receive without restocking").click()
         await expect(page.get_by_role("heading", name="Create credit note")).to_be_visible()
-        await check_page(page, "accepted")
+        await check_page(page, "amendment-accepted")
         await page.goto(f"{shop.url}/admin/orders/2027-00001/credit-note/2027-00002")
         await expect(page.get_by_text("Price reduction: Cheese")).to_be_visible()
-        await check_page(page, "credit-note")
+        await check_page(page, "amendment-credit-note")
     market.net.close()

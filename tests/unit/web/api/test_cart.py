@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from coopnode.core.post_commit import PostCommit
+from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import buyer_automation
@@ -100,6 +101,21 @@ async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) 
     )
     assert problem["type"].endswith("total_mismatch")
     assert (await post_json(shop, f"orders/{result['access_token']}", action))["orders"][0]["status"] == "accepted"
+
+
+async def test_guest_accepts_an_amendment(shop: RunningNode) -> None:
+    body = checkout_body((await member_ids(shop))[MILL], "w1", 2, max_total={"minor": 320, "currency": "EUR"})
+    (order,) = (await post_json(shop, "checkout", body | {"access_token": ORDER_TOKEN}))["orders"]
+    changes = {"quantities": [["w1", 3]], "discount_minor": 30}
+    await shop.perform(rpc(AmendOrder), order=order["id"], changes=changes)
+    (order,) = (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"]
+    assert (order["next_action"], order["total"]["minor"]) == ("accept_amendment", 320)
+    action = {"order": order["id"], "action": "accept_amendment"}
+    for data in ({}, {"amendment": "no hex"}, {"amendment": "00" * 32}):
+        await post_json(shop, f"orders/{ORDER_TOKEN}", action | {"data": data}, 400)
+    consent = {"data": {"amendment": order["pending_amendment"]["id"]}}
+    (order,) = (await post_json(shop, f"orders/{ORDER_TOKEN}", action | consent))["orders"]
+    assert (order["total"]["minor"], order["discounts"][0]["amount"]["minor"]) == (450, -30)
 
 
 async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
