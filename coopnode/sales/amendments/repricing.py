@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from decimal import Decimal
 from typing import Any
 
 from coopnode.catalog.shipping_terms import ShippingTerms
@@ -21,7 +22,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import EventBody, OrderState, get_price, sum_by_sku
-from coopnode.protocol.orders.totals import is_deposit, is_tax_included
+from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.amendments import drafts
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -156,7 +157,7 @@ def _is_within_tolerance(order: OrderState, number: int, quantity: Quantity) -> 
     line = order.lines[number]
     agreed = line.ordered - line.canceled
     tolerance_bp = line.quoted.get("weight_tolerance_bp")
-    return tolerance_bp is not None and abs(quantity - agreed) * 10_000 <= agreed * tolerance_bp
+    return tolerance_bp is not None and abs(Decimal(quantity - agreed)) * BP_SCALE <= agreed * int(tolerance_bp)
 
 
 def _keep_discount_amounts(order: OrderState, draft: OrderState) -> OrderState:

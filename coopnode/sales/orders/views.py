@@ -107,7 +107,9 @@ def build_order_view(
         ],
         lines=[_build_line(number, line, order) for number, line in enumerate(order.lines)],
         discounts=amendment_views.list_discounts(order),
-        pending_amendment=pending and amendment_views.build_amendment_view(order, pending.body, pending.message_id),
+        pending_amendment=None
+        if pending is None
+        else amendment_views.build_amendment_view(order, pending.body, pending.message_id),
         unmet_minimums=repricing.list_unmet_minimums(mailbox, order) if side is OrderSide.SELLER else [],
         needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
         needs_invoice=bool(order.number)

@@ -39,7 +39,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             changes = _parse_changes(form)
             if not form.get("version", "").isdecimal():
-                return await render(request, form, await admin.node.execute(PreviewAmendment(order, changes)), "")
+                preview = await admin.node.execute(PreviewAmendment(order, changes))
+                return await render(request, form, preview, "")
             await admin.node.execute(AmendOrder(order, changes, int(form["version"])))
         except NodeError as error:
             return await render(request, form, None, translate_message(error))

@@ -65,7 +65,7 @@ def answer(shop: OrderEnvironment, order: str, action: str = "accept_amendment")
     return shop.send_event("bert", order, action, amendment=pending["id"])
 
 
-def get_stock(shop: OrderEnvironment, sku: str) -> Decimal:
+def get_stock(shop: OrderEnvironment, sku: str) -> Decimal | int:
     context = shop.net["anna"].context
     stock = context.database.read(lambda tx: SellerTerms(tx, context, context.member_id).get_stock(sku))
     return Decimal(stock["quantity_milli"]) / 1_000
