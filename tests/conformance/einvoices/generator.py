@@ -13,6 +13,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -25,7 +26,6 @@ from coopnode.sales.invoices.rpc_schemas import (
     VoidInvoice,
 )
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, RemovePaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.rpc import rpc
@@ -271,11 +271,14 @@ class _Scenario:
         except InvalidInputError as error:
             if not re.search("taxed differently|would not change|above zero", str(error)):
                 raise
-        if pending := view["pending_amendment"]:
-            consent = {"action": "accept_amendment", "data": {"amendment": pending["id"]}, "side": "buyer"}
-            self.env.post.execute(
-                "anna" if view["for_guest"] else "bert", rpc(SubmitOrderAction), order=order, **consent
-            )
+        if view["pending_amendment"] is None:
+            return
+        kind, consent = OrderEventKind.ACCEPT_AMENDMENT, {"amendment": view["pending_amendment"]["id"]}
+        if view["for_guest"]:
+            token = f"{self.number:028}"
+            self.env.net.run_operation("anna", checkout.submit_buyer_event, token, order, kind, consent)
+        else:
+            self.env.send_event("bert", order, kind.value, **consent)
 
     def _refund_amount(self, order: str) -> None:
         view = self.env.view_order("anna", order)

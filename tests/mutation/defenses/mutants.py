@@ -866,6 +866,10 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/orders/amendments.py",
+        ("if needs_consent(order, amended):", "if False:", "unit/protocol/orders/test_amendments.py::test_consent"),
+    ),
+    *_in_file(
         "coopnode/sales/orders/treasury_reporting.py",
         (
             "+ sales.MAX_CLOCK_LEAD_MS",

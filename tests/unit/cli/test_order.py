@@ -201,7 +201,7 @@ def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> N
     preview = anna.run_json("order", "amend", order, "--line", "flour=0", "--line", "salt=2", "--dry-run")
     assert (preview["needs_consent"], preview["total"]["after"]["minor"]) == (True, 200)
     assert "with its new quantity" in anna.run_failing("order", "amend", order, "--line", "flour")
-    assert "Order changed, new total 9.00" in anna.invoke("order", "amend", order, "--discount", "10%").stdout
+    assert "Order changed, new total €9.00" in anna.invoke("order", "amend", order, "--discount", "10%").stdout
     assert "Discount: -1.00" in anna.invoke("order", "show", order).stdout
     assert anna.invoke("order", "confirm-payment", order).exit_code == 0
     assert anna.run_json("order", "refund", order, "--amount", "3.00")["total"]["minor"] == 600

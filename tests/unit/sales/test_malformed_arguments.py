@@ -86,6 +86,11 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
         "side": "seller",
         "expected_version": 3,
     },
+    "order.amend": {"order": "", "changes": {"quantities": [["flour", 1]], "discount_minor": 1, "reason": "a"}},
+    "order.preview_amendment": {
+        "order": "",
+        "changes": {"shipping_fee_minor": 1, "discount_bp": 1, "discount_sku": ""},
+    },
     "order.erase": {"order": ""},
     "order.list": {"side": "seller", "needs_action": False, "status": "all", "query": "a", "limit": 5, "offset": 0},
     "order.document": {"order": "", "kind": "invoice", "number": "", "side": ""},

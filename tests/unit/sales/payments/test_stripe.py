@@ -229,6 +229,7 @@ async def test_refund_made_in_the_dashboard_is_recorded(card: CardShop) -> None:
     card.stripe.add_refund("pi_test_0", 300)
     await card.poll(DAY_MINUTES)
     assert [entry["amount"]["minor"] for entry in card.payment["transactions"]] == [950, -300]
+    assert card.state == ("paid", 0), "the refund lowers the price"
 
 
 async def test_key_is_encrypted_never_shown_and_deleted_after_the_last_order(
