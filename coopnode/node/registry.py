@@ -30,6 +30,7 @@ from coopnode.node.succession import operations as succession_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.amendments import operations as amendment_operations
 from coopnode.sales.discounts import operations as discount_operations
+from coopnode.sales.discounts import price_lists
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.guests import operations as guest_operations
 from coopnode.sales.invoices import operations as invoice_operations
@@ -112,7 +113,7 @@ def get_operation(name: str) -> RpcOperation:
 
 def register_message_handlers() -> None:
     """Register the features' handlers for direct messages. Call it before a message is sent or received."""
-    for feature in (order_handlers, commissions, licenses, room_handlers, rfq_responses, audits):
+    for feature in (order_handlers, commissions, licenses, price_lists, room_handlers, rfq_responses, audits):
         for kind, handler in feature.HANDLERS.items():
             MESSAGE_HANDLERS.setdefault(kind, handler)
     NEW_ENTRIES_HOOKS[:] = room_handlers.handle_new_entries, rfq_responses.repost_response

@@ -25,7 +25,12 @@ def discount() -> None:
 @click.option("--percent", default="", help="Percentage off, such as 10 or 7.5.")
 @click.option("--price", default="", help="Fixed unit price, instead of a percentage.")
 @click.option("--currency", default="", help="Currency of the price. Default: the configured currency.")
-@click.option("--member", "members", multiple=True, help="Limit to the member with this ID. Repeatable.")
+@click.option(
+    "--member",
+    "members",
+    multiple=True,
+    help="Limit to the member with this ID. No other member can see it. Repeatable.",
+)
 @click.option("--criterion", default="", help="Limit to members attested for this criterion.")
 @click.option("--mutual", is_flag=True, help="Limit to members who give you the same discount on everything.")
 @click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
@@ -78,7 +83,7 @@ def set_discount(
         applies_to_tiers=applies_to_tiers,
         until=until,
     )
-    message = f"Saved discount '{name}'. It is visible to members only."
+    message = f"Saved discount '{name}'. It is visible to {'these ' if members else ''}members only."
     output.print_published(state.execute(request), message, as_json=as_json)
 
 

@@ -163,7 +163,10 @@ def export_orders(
 @click.option("--number", default="", help="Number of the shipment, invoice or credit note. Default: the latest.")
 @click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Output file.")
 @click.option(
-    "--format", "file_format", type=click.Choice(["pdf", "ubl", "cii"]), help="Default: pdf for a .pdf file, else ubl."
+    "--format",
+    "file_format",
+    type=click.Choice(["pdf", "peppol", "ubl", "cii"]),
+    help="Default: pdf for a .pdf file, else peppol.",
 )
 @json_option
 @with_examples(
@@ -176,10 +179,11 @@ def save_document(
 ) -> None:
     """Save an order document as PDF or XML.
 
-    The PDF of an invoice or credit note is a Factur-X (ZUGFeRD) e-invoice.
+    The PDF of an invoice or credit note is a Factur-X (ZUGFeRD) e-invoice. The format peppol is UBL that follows
+    Peppol BIS Billing 3. Consumers have no Peppol address, so choose pdf, ubl or cii for their invoices.
     """
     suffix = "" if file is None else file.suffix.lower()
-    file_format = file_format or ("pdf" if suffix == ".pdf" else "ubl")
+    file_format = file_format or ("pdf" if suffix == ".pdf" else "peppol")
     if suffix == (".xml" if file_format == "pdf" else ".pdf"):
         raise InvalidInputError(
             "A {suffix} file cannot hold {name}. Change --file or --format.", suffix=suffix, name=file_format.upper()

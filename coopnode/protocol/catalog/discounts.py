@@ -16,7 +16,10 @@ from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
 DISCOUNT = "discount"
 """Collection of discount rules, visible to members only."""
 MEMBERS, CRITERION, NAMED, MUTUAL = "members", "criterion", "named", "mutual"
-"""Who gets a discount: all members, those certified to meet a criterion, named ones, or those who reciprocate."""
+"""Who gets a discount: all members, those certified to meet a criterion, named ones, or those who reciprocate.
+
+Rules for named members come from price lists (`protocol.orders.price_lists`), never from records.
+"""
 BASIS_POINTS = 10_000
 MAX_DISCOUNT_RULES = 100
 """Only a seller's first rules by key count, because buyers' nodes evaluate all of them for every displayed price."""

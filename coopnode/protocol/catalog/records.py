@@ -373,14 +373,13 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
     ),
     "cost": ({"currency": validate_currency, "monthly_minor": validation.integer(1, MAX_PRICE_MINOR)}, {"text": _TEXT}),
     "discount": (
-        {"name": _NAME, "audience": validation.one_of("members", "criterion", "named", "mutual")},
+        {"name": _NAME, "audience": validation.one_of("members", "criterion", "mutual")},
         {
             "category": validation.array(_LABEL, 1, 8),
             "criterion": validation.text(1, MAX_CRITERION_BYTES),
             "currency": validate_currency,
             "unit_price_minor": validation.integer(0, MAX_PRICE_MINOR),
             "min_quantity": validation.integer(1, 10**9),
-            "members": validation.array(_MEMBER, 1, 256),
             "discount_bp": validation.integer(1, 10_000),
             "applies_to_tiers": validation.boolean,
             "skus": validation.array(_SKU, 1, 128),

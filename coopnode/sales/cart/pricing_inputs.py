@@ -14,13 +14,14 @@ from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import discounts, records
-from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer
+from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer, DiscountRule
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
+from coopnode.sales.discounts import price_lists
 from coopnode.sales.taxes.table import TAX_RATE_KIND, TaxTable
 from coopnode.storage import Transaction
 
@@ -62,14 +63,15 @@ class SellerTerms:
         )
         return tuple(method for method in parsed if method is not None)
 
-    def list_discounts(self) -> list[dict[str, Any]]:
-        """Return the seller's member discounts."""
+    def list_discounts(self, customer: bytes) -> list[DiscountRule]:
+        """Return the seller's published discounts, and the confidential ones for the member *customer*."""
         if self.is_own:
             rows = own_records.get_own_records(self._tx, self._context, DISCOUNT)
         else:
             rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_MEMBERS), DISCOUNT))
         limited = sorted(rows.items())[:MAX_DISCOUNT_RULES]
-        return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
+        published = [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
+        return [*published, *price_lists.load_rules(self._tx, self.member_id, customer)]
 
     def get_commission_bp(self, operator_id: bytes, sku: str, listing: Mapping[str, Any]) -> int | None:
         """Return a storefront's commission rate for a listing, or None if it has no license."""
@@ -118,7 +120,7 @@ class SellerTerms:
         if member_id == self.member_id or not roster.is_member(member_id):
             return None
         reciprocal_bp = discounts.get_storewide_discount_bp(
-            SellerTerms(self._tx, self._context, member_id).list_discounts(),
+            SellerTerms(self._tx, self._context, member_id).list_discounts(self.member_id),
             self.member_id,
             lambda criterion: roster.meets_criterion(self.member_id, criterion, now_ms),
             now_ms,

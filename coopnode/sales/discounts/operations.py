@@ -1,6 +1,6 @@
 """RPC operations for the discounts that members give each other.
 
-Discounts are visible only to members.
+Discounts are visible only to members, and those for named members only to these.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import (
     CRITERION,
@@ -32,6 +33,7 @@ from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.protocol.treasury.sales import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.discounts import price_lists
 from coopnode.sales.discounts.rpc_schemas import DiscountList, DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
 from coopnode.storage import Transaction
 
@@ -52,7 +54,7 @@ def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) ->
         }
     )
     _validate_discount(context, record)
-    key, existing = _make_key(request.name), own_records.get_own_records(tx, context, DISCOUNT)
+    key, existing = _make_key(request.name), _load_own_discounts(tx, context)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
         raise InvalidInputError(
             "You already have the maximum of {limit} discounts. Remove one first.", limit=MAX_DISCOUNT_RULES
@@ -63,7 +65,7 @@ def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) ->
 def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscount) -> tuple[PublishResult, PostCommit]:
     """Delete a discount."""
     key = _make_key(request.name)
-    if own_records.get_own_record(tx, context, DISCOUNT, key) is None:
+    if key not in _load_own_discounts(tx, context):
         raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(request.name))
     return _save_discount(tx, context, key, None)
 
@@ -74,15 +76,14 @@ def list_discounts(tx: Transaction, context: NodeContext, request: ListDiscounts
     membership, available = context.membership, []
     for member_id in () if membership is None else membership.roster.current:
         terms = SellerTerms(tx, context, member_id)
-        rules = [] if terms.is_own else terms.list_discounts()
+        rules = [] if terms.is_own else terms.list_discounts(context.member_id)
         buyer = terms.get_discount_buyer(context.member_id) if rules else None
         for rule in rules:
             if buyer is not None and discounts.matches_buyer(rule, buyer) and not discounts.is_expired(rule, now_ms):
                 effective = {"discount_bp": discounts.get_discount_bp(rule, buyer)} if "discount_bp" in rule else {}
                 available.append(_build_view(member_id, {**rule, **effective}, catalog, now_ms))
     own_discounts = [
-        _build_view(context.member_id, records.decode_record(DISCOUNT, key, value), catalog, now_ms)
-        for key, value in own_records.get_own_records(tx, context, DISCOUNT).items()
+        _build_view(context.member_id, rule, catalog, now_ms) for rule in _load_own_discounts(tx, context).values()
     ]
     return DiscountList(get_publication_status(tx, context), own_discounts, available)
 
@@ -122,8 +123,30 @@ def _parse_conditions(request: SetDiscount) -> DiscountRule:
 def _save_discount(
     tx: Transaction, context: NodeContext, key: bytes, record: dict[str, Any] | None
 ) -> tuple[PublishResult, PostCommit]:
-    post_commit = own_records.publish_records(tx, context, [(DISCOUNT, key, record)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    """Publish a discount, or send it to the members that it names, and withdraw it from everyone else."""
+    mailbox, previous = MessageBox(tx, context), _load_own_discounts(tx, context).get(key, {})
+    is_named, customers = record is not None and record["audience"] == NAMED, (record or {}).get("members", ())
+    for customer in sorted({*previous.get("members", ()), *customers}):
+        rules = [
+            rule for rule in price_lists.load_rules(tx, context.member_id, customer) if _make_key(rule["name"]) != key
+        ]
+        price_lists.send_rules(mailbox, customer, [*rules, record] if record and customer in customers else rules)
+    published = None if is_named else record
+    if published or own_records.get_own_record(tx, context, DISCOUNT, key):
+        mailbox.post_commit.merge(own_records.publish_records(tx, context, [(DISCOUNT, key, published)]))
+    return PublishResult(get_publication_status(tx, context)), mailbox.post_commit
+
+
+def _load_own_discounts(tx: Transaction, context: NodeContext) -> dict[bytes, DiscountRule]:
+    """Return this member's published and confidential discounts by key, in key order."""
+    rules: dict[bytes, DiscountRule] = {}
+    for customer in () if context.membership is None else context.membership.roster.members:
+        for rule in price_lists.load_rules(tx, context.member_id, customer):
+            key = _make_key(rule["name"])
+            rules[key] = {**rule, "members": sorted({*rules.get(key, rule)["members"], customer})}
+    for key, value in own_records.get_own_records(tx, context, DISCOUNT).items():
+        rules[key] = {**records.decode_record(DISCOUNT, key, value), "members": rules.get(key, {}).get("members", [])}
+    return dict(sorted(rules.items()))
 
 
 def _make_key(name: str) -> bytes:
@@ -140,6 +163,8 @@ def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
     roster, audience = context.require_membership().roster, rule.get("audience")
     if audience == NAMED and not rule.get("members"):
         raise InvalidInputError("Select the members who get this discount.")
+    if context.member_id in rule.get("members", ()):
+        raise InvalidInputError("You cannot give yourself a discount. Select other members.")
     if not all(map(roster.is_member, rule.get("members", ()))):
         raise InvalidInputError("One of the selected members is not a current member of the co-op.")
     if audience == CRITERION and rule.get("criterion") not in parameters.get_criteria(roster.policy):

@@ -66,7 +66,7 @@ class MemberPrices:
     def _get_rules(self, member: str) -> tuple[Sequence[DiscountRule], DiscountBuyer | None]:
         if member not in self._cache:
             terms = SellerTerms(self._tx, self._context, bytes.fromhex(member))
-            rules = [] if terms.is_own else terms.list_discounts()
+            rules = [] if terms.is_own else terms.list_discounts(self._context.member_id)
             self._cache[member] = rules, terms.get_discount_buyer(self._context.member_id) if rules else None
         return self._cache[member]
 

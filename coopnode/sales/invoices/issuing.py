@@ -15,7 +15,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import encode_decimal
-from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRIVATE_BYTES
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import events, invoices
@@ -28,7 +28,13 @@ from coopnode.sales import addresses
 from coopnode.sales.invoices import archive, builder, parties, requirements, tax_ids
 from coopnode.sales.invoices.builder import DocumentParties
 from coopnode.sales.invoices.models import DocumentParty, Invoice
-from coopnode.sales.invoices.rpc_schemas import BillingDetails, InvoiceGaps, InvoiceIssuer, InvoiceSettings
+from coopnode.sales.invoices.rpc_schemas import (
+    INCOMPLETE_INVOICE,
+    BillingDetails,
+    InvoiceGaps,
+    InvoiceIssuer,
+    InvoiceSettings,
+)
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
 from coopnode.storage import Transaction
@@ -67,7 +73,16 @@ def draft_invoice(
     settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
     issuer = get_issuer(mailbox.tx, mailbox.context, settings)
     body = {**_get_default_fields(mailbox.tx, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
-    updated = order_reducer.validate_event(order, OrderSide.SELLER, body)
+    try:
+        updated = order_reducer.validate_event(order, OrderSide.SELLER, body)
+    except ProtocolError as error:
+        if "taxes" in fields and error.reason is RejectionReason.TOTAL_MISMATCH:
+            raise InvalidInputError(
+                "Nothing was issued. Shipping was quoted without tax, so this rate would change the agreed total. "
+                "Enter an exemption reason if one applies, or set the product's rate and have it ordered again.",
+                code=INCOMPLETE_INVOICE,
+            ) from error
+        raise
     issued = (updated.invoices if kind is OrderEventKind.INVOICE else updated.credit_notes)[-1]
     if settings.exemption_reason and kind is OrderEventKind.INVOICE:
         _check_no_tax(updated)
@@ -247,6 +262,8 @@ def _get_parties(
 
 
 def _add_peppol_id(party: DocumentParty) -> DocumentParty:
+    with suppress(InvalidInputError):  # reported with the other gaps
+        party = replace(party, peppol=party.peppol and tax_ids.parse_peppol_id(party.peppol))
     return replace(party, peppol=party.peppol or tax_ids.derive_peppol_id(party.vat_id))
 
 

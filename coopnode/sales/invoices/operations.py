@@ -17,9 +17,11 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.invoices import archive, builder, files, issuing, parties, requirements
-from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, OrderDocument
+from coopnode.sales.invoices import archive, builder, files, issuing, parties, peppol, requirements
+from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
 from coopnode.sales.invoices.rpc_schemas import (
+    NOT_PEPPOL,
+    PEPPOL_FORMAT,
     BillingDetails,
     CheckInvoice,
     ExportOrderDocument,
@@ -142,23 +144,38 @@ def load_document_file(
     mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str, format_name: str
 ) -> OrderDocumentFile:
     """Like `load_document`, but return a file. That of an invoice or credit note has the bytes that were issued."""
-    if format_name not in set(DocumentFormat):
+    formats = {file_format.value: file_format for file_format in DocumentFormat} | {PEPPOL_FORMAT: DocumentFormat.UBL}
+    if format_name not in formats:
         raise InvalidInputError(
             "Unknown file format '{name}'. Choose one of: {choices}.",
             name=truncate_input(format_name),
-            choices=", ".join(DocumentFormat),
+            choices=", ".join(formats),
         )
-    file_format = DocumentFormat(format_name)
+    file_format = formats[format_name]
     order, kind, number, issued = _find_document(mailbox, thread_id, kind_name, number)
     if issued is None:
         content = files.render_file(load_document(mailbox, thread_id, kind, number), file_format)
     else:
         content = archive.load_file(mailbox, issued, file_format)
+        if format_name == PEPPOL_FORMAT:
+            _require_peppol(archive.load_invoice(mailbox, issued))
     order_number = order.number or thread_id.hex()[:8]
     media_type = "application/pdf" if file_format is DocumentFormat.PDF else "application/xml"
     return OrderDocumentFile(
         files.get_filename(kind, order_number, number, file_format), number or order_number, media_type, content
     )
+
+
+def _require_peppol(invoice: Invoice) -> None:
+    """Raise InvalidInputError with the reason unless an invoice follows Peppol BIS Billing 3."""
+    for reason in peppol.list_obstacles(invoice):
+        raise InvalidInputError(
+            "Document {number} cannot be sent via Peppol. {reason} It is a valid EN 16931 e-invoice in the formats "
+            "pdf, ubl and cii.",
+            number=invoice.number,
+            reason=reason,
+            code=NOT_PEPPOL,
+        )
 
 
 def _find_document(

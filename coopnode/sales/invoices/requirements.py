@@ -10,7 +10,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import currency_exponent
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.sales import addresses
-from coopnode.sales.invoices import parties, tax_ids
+from coopnode.sales.invoices import parties, peppol, tax_ids
 from coopnode.sales.invoices.models import DocumentKind, DocumentParty, Invoice, PaymentMeans
 from coopnode.sales.invoices.rpc_schemas import INCOMPLETE_INVOICE, InvoiceGaps, InvoiceIssuer
 
@@ -20,6 +20,9 @@ FIELD_LABELS = addresses.FIELD_LABELS | {
     "address": addresses.FIELD_LABELS["street"],
     "vat_id": Message("VAT ID"),
     "tax_number": Message("VAT ID or tax number"),
+    "email": Message("email address"),
+    "phone": Message("phone number"),
+    "registration": Message("company registration number"),
     "iban": Message("bank account (IBAN)"),
 }
 _NEEDS_BUYER_VAT_ID = {TaxCategory.INTRA_COMMUNITY, TaxCategory.REVERSE_CHARGE}
@@ -46,7 +49,7 @@ def find_gaps(invoice: Invoice, *, has_instructions: bool) -> InvoiceGaps:
         buyer_fields.append("vat_id")
     untaxed = [line for line in invoice.lines if line.amounts and line.amounts.tax.category is TaxCategory.UNKNOWN]
     return InvoiceGaps(
-        settings,
+        settings + peppol.list_missing_settings(invoice),
         buyer_fields,
         list(dict.fromkeys(line.sku for line in untaxed if line.sku)),
         list(_iter_errors(invoice)),

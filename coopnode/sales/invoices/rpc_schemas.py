@@ -11,6 +11,9 @@ from coopnode.common.rpc import RpcRequest
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.schemas import PostalAddress
 
+PEPPOL_FORMAT = "peppol"
+NOT_PEPPOL = "not_peppol"
+"""Error code for an invoice that was requested in PEPPOL_FORMAT and follows only EN 16931."""
 INCOMPLETE_INVOICE = "incomplete_invoice"
 """The code of the error that names what an invoice lacks."""
 
@@ -175,7 +178,7 @@ class ExportOrderDocument(RpcRequest[OrderDocumentFile], tag="order.document"):
     number: str = ""
     side: str = ""
     format: str = "ubl"
-    """One of ubl, pdf and cii."""
+    """One of ubl, pdf, cii and peppol. The last is the UBL file, refused if it does not follow Peppol BIS Billing 3."""
 
 
 class VoidInvoice(RpcRequest[OrderView], tag="invoice.void"):

@@ -62,13 +62,14 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         settings,
         country=settings.country.upper(),
         vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
+        tax_number=tax_ids.parse_tax_number(settings.tax_number, settings.country.upper()),
+        registration=tax_ids.parse_registration(settings.registration, settings.country.upper()),
         exemption_code=tax_ids.parse_exemption_code(settings.exemption_code) if settings.exemption_code else "",
         peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
         iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
         bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
     )
     addresses.check_country_and_postcode(settings.country, settings.postcode)
-    tax_ids.check_tax_number(settings.tax_number, settings.country)
     if not 1 <= settings.retention_years <= MAX_RETENTION_YEARS:
         raise InvalidInputError("The retention period must be between 1 and {limit} years.", limit=MAX_RETENTION_YEARS)
     if settings.tax_free_eu_sales not in ("", "goods", "services"):

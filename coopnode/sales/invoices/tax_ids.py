@@ -39,6 +39,7 @@ _PREFIX_COUNTRIES = {"EL": "GR", "XI": "GB"}
 _ANY_VAT_ID = re.compile(r"[A-Z]{2}[A-Z0-9+*&]{2,18}")
 _TAX_NUMBER_FORMATS = {"AT": "tin", "AU": "abn", "DE": "stnr", "IT": "codicefiscale", "US": "tin"}
 """The python-stdnum module for countries where "tax number" has only one meaning."""
+_REGISTRATION_FORMATS = {"DK": "cvr", "IS": "kennitala", "SE": "orgnr"}
 # Electronic address schemes (EAS) that identify a business. The alphabetic ones, for email and the like, are omitted.
 _EAS_CODES = (
     "0002 0007 0009 0037 0060 0088 0096 0097 0106 0130 0135 0142 0147 0151 0154 0158 0170 0177 0183 0184 0188 0190"
@@ -61,6 +62,8 @@ _REGISTER_SCHEMES = {
     "0192": ("no", "orgnr"),
     "0208": ("be", "vat"),
 }
+_REGISTER_OF_VAT_ID = {"DK": "0184", "NO": "0192", "SE": "0007"}
+"""Countries without such a scheme whose VAT IDs start with the company's number in a register."""
 _GLN, _GLN_DIGITS = "0088", 13
 _PEPPOL = re.compile(r"(?:iso6523-actorid-upis::)?([0-9]{4}):([A-Za-z0-9][A-Za-z0-9.:_~-]{0,49})")
 # The VATEX codes that can cover all of a seller's sales, as opposed to single transactions.
@@ -77,6 +80,8 @@ def parse_vat_id(text: str) -> str:
         raise InvalidInputError(
             "'{text}' is not a valid VAT ID: it must start with a two-letter country code.", text=text
         )
+    if country == "NO" and vat_id[-1].isdigit():
+        vat_id += "MVA"  # NO-R-001
     if get_cc_module(country, "vat") is None:
         return vat_id
     try:
@@ -95,14 +100,28 @@ def parse_vat_id(text: str) -> str:
     return vat_id
 
 
-def check_tax_number(text: str, country: str) -> None:
-    """Raise InvalidInputError if *text* cannot be a tax number of *country*. Only some countries are checked."""
-    if text and country in _TAX_NUMBER_FORMATS and not _is_valid(country, _TAX_NUMBER_FORMATS[country], text):
+def parse_tax_number(text: str, country: str) -> str:
+    """Normalize and validate a tax number of *country*; only some countries are checked. Raises InvalidInputError."""
+    if text and country in _TAX_NUMBER_FORMATS and not _compact(country, _TAX_NUMBER_FORMATS[country], text):
         raise InvalidInputError(
             "'{text}' is not a valid tax number for {country}. Check for typos.",
             text=truncate_input(text),
             country=country,
         )
+    return _compact(country, _TAX_NUMBER_FORMATS[country], text) if country == "IT" else text  # IT-R-001
+
+
+def parse_registration(text: str, country: str) -> str:
+    """Normalize and validate a company registration number where Peppol checks it. Raises InvalidInputError."""
+    if not text or country not in _REGISTRATION_FORMATS:
+        return text
+    if not (number := _compact(country, _REGISTRATION_FORMATS[country], text)):
+        raise InvalidInputError(
+            "'{text}' is not a valid company registration number for {country}. Check for typos.",
+            text=truncate_input(text),
+            country=country,
+        )
+    return number
 
 
 def get_vat_country(vat_id: str) -> str:
@@ -113,6 +132,10 @@ def get_vat_country(vat_id: str) -> str:
 
 def derive_peppol_id(vat_id: str) -> str:
     """Return a VAT ID as an electronic address, or "" if its country has no scheme for that."""
+    if vat_id[:2] in _REGISTER_OF_VAT_ID:
+        scheme = _REGISTER_OF_VAT_ID[vat_id[:2]]
+        number = _compact(*_REGISTER_SCHEMES[scheme], vat_id[2:].removesuffix("MVA")[:10])
+        return number and f"{scheme}:{number}"
     peppol_id = f"{_VAT_SCHEMES.get(vat_id[:2])}:{vat_id}"
     return peppol_id if _PEPPOL.fullmatch(peppol_id) else ""
 
@@ -130,7 +153,7 @@ def parse_peppol_id(text: str) -> str:
         raise InvalidInputError(
             "'{text}' is not a valid Peppol ID: scheme {gln} requires a valid 13-digit GLN.", text=text, gln=_GLN
         )
-    if scheme in _REGISTER_SCHEMES and not _is_valid(*_REGISTER_SCHEMES[scheme], identifier):
+    if scheme in _REGISTER_SCHEMES and not (identifier := _compact(*_REGISTER_SCHEMES[scheme], identifier)):
         raise InvalidInputError("'{text}' is not a valid Peppol ID: wrong check digit. Check for typos.", text=text)
     if _VAT_SCHEMES.get(identifier[:2].upper()) == scheme:
         parse_vat_id(identifier)
@@ -153,6 +176,7 @@ def parse_exemption_code(text: str) -> str:
     return code
 
 
-def _is_valid(country: str, module_name: str, number: str) -> bool:
+def _compact(country: str, module_name: str, number: str) -> str:
+    """Return a number without separators or prefix, or "" if it is invalid."""
     module = get_cc_module(country, module_name)
-    return module is not None and bool(module.is_valid(number))
+    return str(module.compact(number)) if module is not None and module.is_valid(number) else ""

@@ -6,15 +6,10 @@ The two document types differ only in the names and positions of a few elements.
 from __future__ import annotations
 
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element, close_document, open_document
-from coopnode.sales.invoices import tax_ids, ubl_parts
-from coopnode.sales.invoices.models import DocumentKind, DocumentLine, Invoice, PaymentMeans, TaxBreakdown
+from coopnode.sales.invoices import peppol, tax_ids, ubl_parts
+from coopnode.sales.invoices.models import DocumentKind, DocumentLine, Invoice, TaxBreakdown
 
 EN16931 = "urn:cen.eu:en16931:2017"
-PEPPOL = f"{EN16931}#compliant#urn:fdc:peppol.eu:2017:poacc:billing:3.0"
-PEPPOL_PROCESS = "urn:fdc:peppol.eu:2017:poacc:billing:01:1.0"
-_UNSUPPORTED_PEPPOL_COUNTRIES = ("DK", "GR", "IS")
-"""Peppol's national rules for sellers in these countries need data that the settings do not have."""
-_TRANSFERS = (PaymentMeans.TRANSFER, PaymentMeans.SEPA_TRANSFER)
 
 
 def render_invoice(invoice: Invoice) -> str:
@@ -47,26 +42,10 @@ def render_invoice(invoice: Invoice) -> str:
     )
 
 
-def is_peppol_invoice(invoice: Invoice) -> bool:
-    """Return whether an invoice meets Peppol BIS Billing 3. If not, it claims only EN 16931.
-
-    Peppol needs a participant ID of both parties, which consumers do not have, and adds rules for some countries.
-    """
-    seller, buyer = invoice.seller, invoice.buyer
-    if not (seller.peppol and buyer.peppol) or seller.country in _UNSUPPORTED_PEPPOL_COUNTRIES:
-        return False
-    if seller.country == buyer.country == "DE":  # DE-R-002, DE-R-006, DE-R-007, DE-R-011
-        return bool(seller.email and seller.phone) and (invoice.deliver_to is None or bool(invoice.deliver_to.postcode))
-    if seller.country == "NL" and invoice.kind is DocumentKind.INVOICE:  # NL-R-007, NL-R-008
-        return invoice.payment_means in _TRANSFERS or invoice.totals.payable_minor <= 0
-    return seller.country != "SE" or not seller.tax_number  # SE-R-005
-
-
 def _render_header(invoice: Invoice, name: str) -> str:
-    is_peppol = is_peppol_invoice(invoice)
     return (
-        basic_element("CustomizationID", PEPPOL if is_peppol else EN16931)
-        + basic_element("ProfileID", PEPPOL_PROCESS)
+        basic_element("CustomizationID", peppol.CUSTOMIZATION_ID if peppol.is_compliant(invoice) else EN16931)
+        + basic_element("ProfileID", peppol.PROFILE_ID)
         + basic_element("ID", invoice.number)
         + ubl_parts.render_date("IssueDate", invoice.issued_ms)
         + ubl_parts.render_date("DueDate", invoice.due_ms)
@@ -90,9 +69,9 @@ def _render_header(invoice: Invoice, name: str) -> str:
 
 
 def _render_payment_means(invoice: Invoice) -> str:
-    code, account = basic_element("PaymentMeansCode", invoice.payment_means), invoice.account
+    code, account = basic_element("PaymentMeansCode", peppol.get_payment_means_code(invoice)), invoice.account
     if account is None:
-        return "" if invoice.seller.country == "NL" else aggregate_element("PaymentMeans", code)  # NL-R-008
+        return aggregate_element("PaymentMeans", code)
     return aggregate_element(
         "PaymentMeans",
         code
@@ -114,7 +93,7 @@ def _render_tax_breakdown(breakdown: TaxBreakdown, currency: str) -> str:
         "TaxSubtotal",
         amount_element("TaxableAmount", breakdown.net_minor, currency)
         + amount_element("TaxAmount", breakdown.tax_minor, currency)
-        + aggregate_element("TaxCategory", ubl_parts.render_tax_category(breakdown.tax, exemption)),
+        + aggregate_element("TaxCategory", ubl_parts.render_tax_category(breakdown.tax, exemption, is_breakdown=True)),
     )
 
 

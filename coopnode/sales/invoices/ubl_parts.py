@@ -11,24 +11,26 @@ from decimal import Decimal
 from coopnode.common.i18n import to_datetime
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element
 from coopnode.protocol.orders.totals import TaxCategory
+from coopnode.sales.invoices import peppol
 from coopnode.sales.invoices.models import DocumentLine, DocumentParty, DocumentTax, LineAmounts, OrderDocument
 
 VAT, FISCAL = "VAT", "FC"
 DISCOUNT_CODE, DELIVERY_CODE = "95", "DL"
 """Reason codes for allowances (UNCL 5189) and charges (UNCL 7161)."""
 GTIN_SCHEME = "0160"
-_REGISTRATION_SCHEMES = {"NL": {"schemeID": "0106"}}
-"""NL-R-003."""
 
 
 def render_party(party: DocumentParty, *sections: str) -> str:
     """Render a buyer's or seller's legal entity plus the given sections: name, address, vat, fiscal, contact."""
     scheme, endpoint = party.electronic_address
-    registration = basic_element("CompanyID", party.registration, **_REGISTRATION_SCHEMES.get(party.country, {}))
+    register = peppol.REGISTRATION_SCHEMES.get(party.country)
+    registration = basic_element("CompanyID", party.registration, **({"schemeID": register} if register else {}))
+    # DK-R-013 allows only identifiers with a registered scheme. A seller needs some identifier (BR-CO-26).
+    member = "" if party.country == "DK" and (party.registration or "fiscal" not in sections) else party.member
     return aggregate_element(
         "Party",
         basic_element("EndpointID", endpoint, schemeID=scheme)
-        + aggregate_element("PartyIdentification", basic_element("ID", party.member))
+        + aggregate_element("PartyIdentification", basic_element("ID", member))
         + (aggregate_element("PartyName", basic_element("Name", party.name)) if "name" in sections else "")
         + (aggregate_element("PostalAddress", render_address(party)) if "address" in sections else "")
         + (_render_tax_registration(party.vat_id, VAT) if "vat" in sections else "")
@@ -82,11 +84,12 @@ def render_quantity(name: str, quantity: Decimal, unit: str) -> str:
     return basic_element(name, f"{quantity:f}", unitCode=unit)
 
 
-def render_tax_category(tax: DocumentTax, exemption: str = "") -> str:
+def render_tax_category(tax: DocumentTax, exemption: str = "", *, is_breakdown: bool = False) -> str:
     """Render the contents of a tax category; "" if it is unknown. *exemption* has the exemption reason's elements."""
     if tax.category is TaxCategory.UNKNOWN:
         return ""
-    rate = "" if tax.category is TaxCategory.OUT_OF_SCOPE else basic_element("Percent", f"{tax.percent:f}")  # BR-O-05
+    has_rate = is_breakdown or tax.category is not TaxCategory.OUT_OF_SCOPE  # DE-R-014; BR-O-05 to BR-O-07
+    rate = basic_element("Percent", f"{tax.percent:f}") if has_rate else ""
     return (
         basic_element("ID", tax.category) + rate + exemption + aggregate_element("TaxScheme", basic_element("ID", VAT))
     )

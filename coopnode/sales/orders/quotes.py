@@ -88,7 +88,7 @@ def compute_quote(
     buyer: DiscountBuyer | None = None,
 ) -> QuoteDraft:
     """Compute a quote from the body of a buyer's quote request. *buyer* is None for a guest."""
-    rules = [] if buyer is None else terms.list_discounts()
+    rules = [] if buyer is None else terms.list_discounts(buyer.member_id)
     referral = _get_referral(request, buyer)
     lines: list[QuoteFields] = []
     unavailable: list[tuple[str, str]] = []

@@ -6,6 +6,7 @@ from coopnode.protocol import allocation
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import envelopes, messages
+from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
@@ -104,6 +105,12 @@ def totals_to_json(order_totals: OrderTotal) -> list[list[int | str]]:
         [rate.tax.category.value, encode_decimal(rate.tax.rate_bp), rate.net_minor, rate.tax_minor]
         for rate in order_totals.subtotals
     ]
+
+
+def op_price_list(inputs: VectorInput) -> VectorOutput:
+    message = messages.decode_direct_message(unhex(inputs["data"]))
+    price_lists.check_price_list(message)
+    return {"revision": message.body["revision"]}
 
 
 def op_order_split(inputs: VectorInput) -> VectorOutput:

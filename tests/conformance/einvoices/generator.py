@@ -36,13 +36,21 @@ ADDRESSES = {
     "AT": {"street": "Ringstraße 1", "postcode": "1010", "city": "Wien"},
     "FR": {"street": "1 rue de l'Église", "postcode": "75001", "city": "Paris"},
     "NL": {"street": "Dam 1", "postcode": "1012 JS", "city": "Amsterdam"},
+    "DK": {"street": "Nyhavn 1", "postcode": "1051", "city": "København"},
     "GR": {"street": "Ερμού 1", "postcode": "105 63", "city": "Αθήνα"},
     "JP": {"street": "千代田1-1", "postcode": "100-0001", "city": "東京"},
     "US": {"street": "1 Broadway", "postcode": "10004", "city": "New York", "region": "NY"},
     "HK": {"street": "1 Queen's Road", "city": "Hong Kong"},
 }
 # Examples from the documentation of python-stdnum.
-VAT_IDS = {"DE": "DE136695976", "AT": "ATU13585627", "FR": "FR40303265045", "NL": "NL004495445B01", "GR": "EL094259216"}
+VAT_IDS = {
+    "DE": "DE136695976",
+    "AT": "ATU13585627",
+    "FR": "FR40303265045",
+    "NL": "NL004495445B01",
+    "GR": "EL094259216",
+    "DK": "DK13585628",
+}
 BASE_SETTINGS = INVOICE_SETTINGS | {
     **dict.fromkeys(("exemption_reason", "tax_free_eu_sales", "reverse_charge_tag", "peppol", "registration"), ""),
     "vat_id": "DE123456788",
@@ -57,8 +65,18 @@ SELLERS: tuple[dict[str, Any], ...] = (
     {"tax_free_eu_sales": "goods", "tax_free_exports": True, "registration": "HRB 1", "payment_days": 0},
     {"tax_free_eu_sales": "services", "reverse_charge_tag": "scrap"},
     {"country": "NL", "postcode": "1012 JS", "vat_id": VAT_IDS["NL"], "tax_number": "", "registration": "12345678"},
+    {"country": "DK", "postcode": "1050", "vat_id": "DK13585628", "tax_number": "", "registration": "13 58 56 28"},
+    {
+        "country": "SE",
+        "postcode": "114 18",
+        "vat_id": "SE123456789701",
+        "tax_number": "",
+        "registration": "123456-7897",
+    },
+    {"country": "NO", "postcode": "0150", "vat_id": "NO 995 525 828", "tax_number": ""},
     {"exemption_reason": "Small business under § 19 UStG."},
     {"exemption_reason": "Not registered for VAT.", "vat_id": "", "tax_number": ""},
+    {"exemption_reason": "Not registered for VAT.", "vat_id": "", "tax_number": "", "peppol": "0088:7300010000001"},
 )
 TITLES = ("Flour & <rye>", "Żubrówka", "Ψωμί", "Чай", "抹茶", "Screws 4x40", "A very long name " * 12)
 ACCOUNT = {"account_holder": "Anna's Mill", "iban": "DE02120300000000202051"}
@@ -77,6 +95,8 @@ class GeneratedDocument:
     ubl: bytes
     cii: bytes
     pdf: bytes
+    peppol_refusal: str
+    """Why the document is not available for Peppol; "" if it is."""
     total_minor: int
     """According to the order."""
 
@@ -125,7 +145,16 @@ class _Scenario:
                     for name in ("ubl", "cii", "pdf")
                 )
                 name = f"order{self.number}-{kind}-{issued['number']}"
-                self.result.documents.append(GeneratedDocument(name, ubl, cii, pdf, issued["total"]["minor"]))
+                self.result.documents.append(
+                    GeneratedDocument(name, ubl, cii, pdf, self._request_peppol(request, ubl), issued["total"]["minor"])
+                )
+
+    def _request_peppol(self, request: dict[str, str], ubl: bytes) -> str:
+        try:
+            assert bytes(self._call(ExportOrderDocument, **request, format="peppol")["content"]) == ubl
+        except InvalidInputError as error:
+            return str(error).split(". ")[1]
+        return ""
 
     def _call(self, request: Any, /, **arguments: Any) -> Any:
         return self.env.net.run_operation("anna", rpc(request), **arguments)
@@ -144,7 +173,7 @@ class _Scenario:
             for line in range(rng.randint(1, 4))
         ]
         method = rng.choices(("parcel", "pick-up"), (3, 1))[0]
-        customer, limit = self._make_customer(method), PriceLimit(10**14, currency, method)
+        customer, limit = self._make_customer(method, seller.get("country", "DE")), PriceLimit(10**14, currency, method)
         if rng.random() < 0.2:
             price_limit = {"max_total_minor": limit.max_total_minor, "currency": currency, "shipping_method": method}
             order = self.env.buy(
@@ -197,9 +226,11 @@ class _Scenario:
         self._call(AddListing, sku=sku, listing=listing, quantity_milli=10**9)
         return sku, quantity
 
-    def _make_customer(self, method: str) -> dict[str, Any]:
+    def _make_customer(self, method: str, seller_country: str) -> dict[str, Any]:
         rng = self.rng
-        country = rng.choice(("DE", "DE", *ADDRESSES))
+        country = rng.choice(list(ADDRESSES))
+        if seller_country in ADDRESSES and rng.random() < 0.35:  # most national rules apply to domestic sales
+            country = seller_country
         address = ADDRESSES[country] | {"country": country}
         customer: dict[str, Any] = {"name": "Example & Söhne", "phone": "+49 40 1234567"}
         if rng.random() < 0.8:

@@ -46,6 +46,7 @@ def test_generated_documents_pass_en16931(tmp_path: Path) -> None:
     }
     assert findings == {}
     for document in generated.documents:
+        assert (b"poacc:billing:3.0" in document.ubl) != bool(document.peppol_refusal)
         amounts = re.findall(rb"<cbc:(?:Payable|Prepaid)Amount [^>]*>([0-9.]+)<", document.ubl)
         assert sum(Decimal(amount.decode().replace(".", "")) for amount in amounts) == document.total_minor
         assert pypdf.PdfReader(io.BytesIO(document.pdf)).attachments["factur-x.xml"] == [document.cii]

@@ -21,11 +21,13 @@ from tests.conformance.reference.encoding import (
     binary,
     boolean,
     check_fields,
+    check_map,
     decimal,
     format_decimal,
     integer,
     one_of,
     require,
+    sha256,
     text_field,
     tuple_of,
     unhex,
@@ -799,6 +801,39 @@ def round_largest_remainder(parts: list[Fraction]) -> list[int]:
     for _, index in sorted(remainders)[: int(sum(parts)) - sum(rounded)]:
         rounded[index] += 1
     return rounded
+
+
+def check_price_list_rule(rule: Any) -> None:
+    check_map(rule)
+    conditions = {
+        "category": array_of(1, 8, SHORT_TEXT),
+        "criterion": text_field(1, 54),
+        "tag": SHORT_TEXT,
+        "skus": array_of(1, 128, SKU),
+        "min_quantity": integer(1, 10**9),
+        "applies_to_tiers": boolean,
+        "until_ms": MS,
+    }
+    amounts = {
+        "discount_bp": integer(1, 10000),
+        "unit_price_minor": MINOR,
+        "currency": lambda value: check_alphabet(value, UPPER, 3, 3),
+    }
+    try:
+        check_fields(rule, {"name": text_field(1, 120)}, conditions | amounts, allow_unknown=True)
+    except RejectionError:
+        raise RejectionError("record_value") from None
+    require(set(rule) & set(amounts) in ({"discount_bp"}, {"unit_price_minor", "currency"}), "record_value")
+
+
+def op_price_list(inputs: VectorInput) -> VectorOutput:
+    message = parse_message(unhex(inputs["data"]))
+    body, author, recipients = message["body"], message["author"], message["to"]
+    check_fields(body, {"revision": MS, "discounts": array_of(0, 100, check_price_list_rule)})
+    thread = sha256(b"coopnode/price-list/v1\x00" + author + recipients[0] + body["revision"].to_bytes(8, "big"))[:16]
+    require(len(recipients) == 1 and author[20] == recipients[0][20] == 0, "not_a_party")
+    require((message["number"], message["read"], message["thread"]) == (0, [0], thread), "not_a_party")
+    return {"revision": body["revision"]}
 
 
 def op_order_split(inputs: VectorInput) -> VectorOutput:

@@ -5,6 +5,7 @@ Many vectors start with the same messages, so each message is stored once, named
 
 from __future__ import annotations
 
+import hashlib
 from dataclasses import dataclass
 from typing import Any
 
@@ -377,4 +378,25 @@ def build_order_vectors() -> list[Vector]:
     add_split(
         "by Shapley value", "two neighbors and one distant seller", costs=[0, 500, 500, 600, 900, 1_300, 1_300, 1_400]
     )
-    return vectors
+    return vectors + build_price_list_vectors()
+
+
+def build_price_list_vectors() -> list[Vector]:
+    contract = {"name": "Contract", "unit_price_minor": 900, "currency": "EUR", "skus": ["PAN"]}
+
+    def make(name: str, description: str, expect: str = "ok", rules: Any = (contract,), **changes: Any) -> Vector:
+        parties = ANNA + changes.get("to", [BERT])[0]
+        thread = hashlib.sha256(b"coopnode/price-list/v1\0" + parties + NOW_MS.to_bytes(8, "big")).digest()[:16]
+        fields = {"kind": "price_list", "thread": thread, "body": {"revision": NOW_MS, "discounts": list(rules)}}
+        return make_vector(name, description, "price_list", expect, data=make_message(**fields | changes).hex())
+
+    return [
+        make("price list", "one contract price"),
+        make("empty price list", "withdraws all discounts", rules=()),
+        make("price list without an amount", "not a valid discount", "record_value", [{"name": "Contract"}]),
+        make("price list with a number", "a discount is a map", "wrong_shape", [1]),
+        make("price list in another thread", "it could delete an order", "not_a_party", thread=bytes(16)),
+        make("price list as a reply", "it must start its thread", "not_a_party", number=1),
+        make("price list for a guest", "seat 1", "not_a_party", to=[BERT[:20] + b"\x01"]),
+        make("price list for two", "one recipient", "not_a_party", to=sorted([BERT, CLEO]), read=[0, 0]),
+    ]

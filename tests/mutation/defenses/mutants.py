@@ -48,6 +48,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/sales/discounts/operations.py",
+        (
+            "published = None if is_named else record",
+            'published = {**record, "audience": "criterion"} if is_named else record',
+            "unit/sales/discounts/test_price_lists.py::test_contract_price_reaches_only_the_customer",
+        ),
+    ),
+    *_in_file(
         "coopnode/catalog/member_names.py",
         (
             "        is_ambiguous = self._skeleton_counts[get_name_skeleton(name)] > (member_id in "

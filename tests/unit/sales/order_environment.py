@@ -62,10 +62,10 @@ class OrderEnvironment:
         return self.net.run_operation(name, rpc(ListOrders), **filters)
 
 
-def create_environment(directory: Path, *, auto_accept: bool = True) -> OrderEnvironment:
+def create_environment(directory: Path, *, auto_accept: bool = True, others: tuple[str, ...] = ()) -> OrderEnvironment:
     """Create the co-op and stock anna's products."""
     net = InMemoryCoop(directory)
-    net.create_coop("anna", "bert")
+    net.create_coop("anna", "bert", *others)
     post = FakeTransport(net)
     post.publish_contacts()
     if not auto_accept:
