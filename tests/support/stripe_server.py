@@ -1,4 +1,4 @@
-"""A stateful stand-in for the five Stripe endpoints that the node calls, reached through Stripe's real library.
+"""A stateful stand-in for the six Stripe endpoints that the node calls, reached through Stripe's real library.
 
 Set STRIPE_OPENAPI to the path of Stripe's OpenAPI document (spec3.json or spec3.yaml from github.com/stripe/openapi)
 to validate every request that a test causes, and every field that this server returns, against it.
@@ -35,6 +35,7 @@ class StripeServer:
         self._now_ms = now_ms
         self.sessions: dict[str, Json] = {}
         self.refunds: list[Json] = []
+        self.disputes: list[Json] = []
         self.calls: list[tuple[str, str, Json]] = []
         """(method, path template, parameters)"""
         self.is_down = False
@@ -65,6 +66,13 @@ class StripeServer:
         )
         return self.refunds[-1]
 
+    def add_dispute(self, session: Json, status: str = "needs_response") -> Json:
+        """Dispute a whole payment as the buyer's bank."""
+        dispute = {"id": f"dp_{len(self.disputes)}", "object": "dispute", "status": status}
+        payment = {"amount": session["amount_total"], "payment_intent": session["payment_intent"]["id"]}
+        self.disputes.append(dispute | payment | {"currency": session["currency"]})
+        return self.disputes[-1]
+
     async def handle(self, request: web.Request) -> web.Response:
         parameters = _parse_parameters({**request.query, **await request.post()})
         template = re.sub(r"cs_\w+", "{session}", request.path)
@@ -90,9 +98,9 @@ class StripeServer:
             ):
                 self.sessions[session_id].update(status="expired", url=None)
                 return web.json_response(self.sessions[session_id])
-            case "GET", ["refunds"]:
-                data = [refund for refund in self.refunds if refund["payment_intent"] == parameters["payment_intent"]]
-                return web.json_response({"object": "list", "data": data, "has_more": False, "url": "/v1/refunds"})
+            case "GET", ["refunds" | "disputes" as name]:
+                data = [item for item in getattr(self, name) if item["payment_intent"] == parameters["payment_intent"]]
+                return web.json_response({"object": "list", "data": data, "has_more": False, "url": f"/v1/{name}"})
             case "POST", ["refunds"] if self.refund_status:  # as if the idempotency key had already expired
                 return web.json_response(self.add_refund(**parameters))
         return _error(400, "This request is not allowed in the current state.")
@@ -154,7 +162,7 @@ def validate_against_openapi(server: StripeServer, document: Json) -> None:
             schema = {"properties": {parameter["name"]: parameter["schema"] for parameter in query}}
         jsonschema_rs.Draft4Validator(_forbid_unknown(schema)).validate(parameters)
     intents = [session["payment_intent"] for session in server.sessions.values() if session["payment_intent"]]
-    for resource in (*server.sessions.values(), *server.refunds, *intents):
+    for resource in (*server.sessions.values(), *server.refunds, *server.disputes, *intents):
         properties = document["components"]["schemas"][resource["object"]]["properties"]
         for name, value in resource.items():
             if value is None:

@@ -364,8 +364,8 @@ def issue_invoice(
     except NodeError as error:
         if error.code != INCOMPLETE_INVOICE:
             raise
-        commands = "".join(
-            f"\n  {command}" for command in _suggest_commands(name, state.execute(CheckInvoice(name)).gaps)
+        commands = " ".join(
+            f"Run `{command}`." for command in _suggest_commands(name, state.execute(CheckInvoice(name)).gaps)
         )
         raise InvalidInputError("{first} {second}", first=error, second=commands, code=error.code) from error
     print_action_result(view, "invoice", as_json=as_json)

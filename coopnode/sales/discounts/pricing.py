@@ -15,6 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountedPrice, DiscountRule
+from coopnode.protocol.decimals import ExactNumber
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
 
@@ -31,8 +32,9 @@ class MemberPrices:
     def __call__(self, listing: Json) -> Json:
         """Return the listing with the member's price and tiers, or unchanged if no discount applies.
 
-        If the base price is discounted, `list_price` is the public price and `discount_name` names the discount. Prices
-        are rounded up for display; the cart applies the exact discount.
+        If the base price is discounted, `list_price` is the public price and `discount_name` names the discount. A
+        discount can leave a fraction of a minor unit. Pages show it, as `exact_minor` and `exact_price_tiers`;
+        the other fields are rounded up for sorting and planning.
         """
         list_price = listing["price"]
         if list_price is None:
@@ -53,9 +55,12 @@ class MemberPrices:
         if not any(price.rule_name for _, price in prices):
             return listing
         base_price = prices[0][1]
+        exact_minor, tiers = base_price.unit_price_minor, _build_price_tiers(prices)
+        price = format_listing_price(record | {"price_minor": exact_minor}) or {}
         discounted = listing | {
-            "price": format_listing_price(record | {"price_minor": ceil(base_price.unit_price_minor)}),
-            "price_tiers": _build_price_tiers(prices),
+            "price": price | {"minor": ceil(exact_minor), "exact_minor": exact_minor},
+            "price_tiers": [[quantity, ceil(minor)] for quantity, minor in tiers],
+            "exact_price_tiers": tiers,
         }
         return (
             discounted | {"list_price": list_price, "discount_name": base_price.rule_name}
@@ -71,10 +76,10 @@ class MemberPrices:
         return self._cache[member]
 
 
-def _build_price_tiers(prices: Sequence[tuple[int, DiscountedPrice]]) -> list[list[int]]:
-    """Return price tiers as [minimum quantity, unit price], one for each quantity at which the price changes."""
+def _build_price_tiers(prices: Sequence[tuple[int, DiscountedPrice]]) -> list[tuple[int, ExactNumber]]:
+    """Return price tiers as (minimum quantity, unit price), one for each quantity at which the price changes."""
     tiers = []
     for (_, previous), (quantity, price) in pairwise(prices):
         if price.unit_price_minor != previous.unit_price_minor:
-            tiers.append([quantity, ceil(price.unit_price_minor)])
+            tiers.append((quantity, price.unit_price_minor))
     return tiers

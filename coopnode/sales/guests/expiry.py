@@ -73,6 +73,12 @@ def build_expiry_events(order: OrderState, message: str) -> list[Json]:
     return bodies
 
 
+def get_shown_status(order: OrderState) -> OrderStatus:
+    """Return the status to show. Uncollected goods expire by a return, but the buyer never received them."""
+    has_expired = order.status is OrderStatus.RECEIVED and any(map(is_expiry_event, order.history))
+    return OrderStatus.CANCELED if has_expired else order.status
+
+
 def is_expiry_event(event: OrderEvent) -> bool:
     """Return whether the seller's node ended an order with this event because it had expired."""
     body = event.message.body

@@ -20,5 +20,6 @@ NOT_PAID = Message(
 NOT_COLLECTED = Message(
     "This order has expired because it was not picked up in time. Any late payment is due back to the buyer."
 ).id
+TOO_MANY_QUOTES = Message("This order was changed too often. Place a new one.").id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
-AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {REFUSED, NOT_RESERVED}
+AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {REFUSED, NOT_RESERVED, TOO_MANY_QUOTES}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -246,6 +246,12 @@ def _get_parties(
     previous = next((issued for issued in reversed(order.invoices) if credited in ("", issued.number)), None)
     source = (previous and archive.find_invoice(mailbox, previous)) or parties.load_parties(mailbox, order)
     buyer, deliver_to = source.buyer, source.deliver_to
+    # The buyer's node may have checked nothing. What the seller cannot correct must not block the invoice.
+    buyer = replace(
+        buyer,
+        vat_id=_parse_or_omit(tax_ids.parse_vat_id, buyer.vat_id),
+        peppol=_parse_or_omit(tax_ids.parse_peppol_id, buyer.peppol),
+    )
     if billing is not None:
         events.validate_private_fields({"billing_address": msgspec.to_builtins(billing.address)})
         entered = parties.parse_party(asdict(billing.address))
@@ -254,16 +260,27 @@ def _get_parties(
             vat_id = tax_ids.parse_vat_id(billing.vat_id)
             is_derived = buyer.peppol == tax_ids.derive_peppol_id(buyer.vat_id)
             buyer = replace(buyer, vat_id=vat_id, peppol="" if is_derived else buyer.peppol)
-    if deliver_to is not None and addresses.list_missing_fields(
-        parties.to_postal_address(replace(deliver_to, name="-"))
-    ):
-        deliver_to = None  # the free text of a member's profile, which is also their billing address
+    if deliver_to is not None and not _is_complete_address(deliver_to):
+        deliver_to = None  # such as the free text of a member's profile, which is also their billing address
     return DocumentParties(_add_peppol_id(seller), _add_peppol_id(buyer), deliver_to)
 
 
+def _parse_or_omit(parse: Callable[[str], str], text: str) -> str:
+    try:
+        return parse(text)
+    except InvalidInputError:
+        return ""
+
+
+def _is_complete_address(party: DocumentParty) -> bool:
+    try:
+        addresses.check_country_and_postcode(party.country, party.postcode)
+    except InvalidInputError:
+        return False
+    return not addresses.list_missing_fields(parties.to_postal_address(replace(party, name="-")))
+
+
 def _add_peppol_id(party: DocumentParty) -> DocumentParty:
-    with suppress(InvalidInputError):  # reported with the other gaps
-        party = replace(party, peppol=party.peppol and tax_ids.parse_peppol_id(party.peppol))
     return replace(party, peppol=party.peppol or tax_ids.derive_peppol_id(party.vat_id))
 
 

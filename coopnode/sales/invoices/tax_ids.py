@@ -82,7 +82,7 @@ def parse_vat_id(text: str) -> str:
         )
     if country == "NO" and vat_id[-1].isdigit():
         vat_id += "MVA"  # NO-R-001
-    if get_cc_module(country, "vat") is None:
+    if get_cc_module(country, "vat") is None or _has_french_key(vat_id):
         return vat_id
     try:
         # The Swiss number is often written without its suffix.
@@ -98,6 +98,15 @@ def parse_vat_id(text: str) -> str:
             vat_id=vat_id[:2],
         ) from None
     return vat_id
+
+
+def _has_french_key(vat_id: str) -> bool:
+    """Return whether a French VAT ID has the right check digits (modulo 97).
+
+    That is enough to catch typos. python-stdnum also checks the company number within, and so rejects FR32123456789,
+    the usual specimen.
+    """
+    return bool(re.fullmatch("FR[0-9]{11}", vat_id)) and int(vat_id[2:4]) == (12 + 3 * int(vat_id[4:])) % 97
 
 
 def parse_tax_number(text: str, country: str) -> str:

@@ -187,7 +187,7 @@ def _index_order(
             thread_id,
             side_name,
             counterparty,
-            order.status.value,
+            expiry.get_shown_status(order).value,
             order.number,
             ", ".join(titles)[:MAX_TITLE_CHARS],
             order.total.total_minor,

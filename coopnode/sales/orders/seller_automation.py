@@ -38,6 +38,8 @@ from coopnode.sales.payments import stripe_account
 from coopnode.sales.shipping import pickup_routes
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
+MAX_QUOTES_PER_ORDER = 50
+"""Keeps a buyer from using up the seller's messages for an order, which are needed to ship, cancel or expire it."""
 UNAVAILABLE_MESSAGE = "None of these items are currently available."
 RESERVED_MESSAGE = "These items are reserved for another customer. Try again in 20 minutes."
 UNDELIVERABLE_MESSAGE = "Shipping needs a complete address in the quoted country, and an email address or phone number."
@@ -91,11 +93,16 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
 
 
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """End an order that has expired or comes from a refused guest, and return whether it did."""
-    if guest_limits.is_refused(mailbox.tx, order):
-        _send_event(
-            mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": guest_messages.REFUSED}
-        )
+    """End an order that has expired, was quoted too often or comes from a refused guest, and return whether it did."""
+    is_refused = guest_limits.is_refused(mailbox.tx, order)
+    quote_count = sum(
+        event.kind is events.OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history
+    )
+    if is_refused or (
+        quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
+    ):
+        reason = guest_messages.REFUSED if is_refused else guest_messages.TOO_MANY_QUOTES
+        _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": reason})
         return True
     deadline = expiry.get_expiry(mailbox.tx, order)
     if deadline is None or deadline.at_ms > mailbox.context.env.now_ms():

@@ -1,7 +1,7 @@
 """Record this member's sales and purchases and publish their monthly totals for the treasury.
 
 Both parties derive sales from order messages automatically. Totals are published at most hourly, so that individual
-sales cannot be observed in real time.
+sales cannot be observed in real time. The exception is a total that the other member has already published.
 """
 
 from __future__ import annotations
@@ -13,14 +13,25 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.governance import parameter_history
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import decode_record
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
 from coopnode.protocol.treasury.sales import RecognizedSale
-from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountKey, build_account_entry
+from coopnode.protocol.treasury.sales_reports import (
+    ACCOUNT_COLLECTION,
+    NO_ENTRY,
+    AccountEntry,
+    AccountKey,
+    build_account_entry,
+    is_disputed,
+    parse_account_entry,
+)
 from coopnode.storage import Transaction
 from coopnode.storage.tables.own_trades import TreasurySaleRow
 
@@ -68,22 +79,54 @@ def _is_after_admission(sale: RecognizedSale, state: CoopState) -> bool:
 
 
 def publish_accounts(mailbox: MessageBox) -> None:
-    """Publish this member's monthly sales and purchase totals if they changed, at most hourly."""
-    tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
-    if abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) < PUBLISH_INTERVAL_MS:
-        return
+    """Publish this member's monthly sales and purchase totals if they changed, at most hourly.
+
+    Totals that confirm the other member's published ones go out at once: they reveal nothing new, and the trade is
+    shown as disputed until then.
+    """
+    tx, now_ms, own_id = mailbox.tx, mailbox.context.env.now_ms(), mailbox.context.member_id
+    is_due = abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
     rows = []
     for month, currency, counterparty in tx.treasury_sales.list_unpublished_accounts():
+        claim = None if is_due else _load_new_claim(tx, own_id, AccountKey(month, currency, counterparty))
+        if not is_due and claim is None:
+            continue
         account_key, sale_rows = (
             AccountKey(month, currency, counterparty),
             tx.treasury_sales.list_by_account(month, currency, counterparty),
         )
         sold, bought = ([row for row in sale_rows if row.is_sold == is_sold] for is_sold in (True, False))
-        rows.append((ACCOUNT_COLLECTION, account_key.to_key(), build_account_entry(sold, bought).to_value()))
+        entry = build_account_entry(sold, bought)
+        if claim is not None and not _do_agree(entry, claim):
+            continue
+        rows.append((ACCOUNT_COLLECTION, account_key.to_key(), entry.to_value()))
         tx.treasury_sales.mark_published(month, currency, counterparty)
     if rows:
-        tx.meta.set_int(LAST_PUBLISHED_KEY, now_ms)
+        if is_due:
+            tx.meta.set_int(LAST_PUBLISHED_KEY, now_ms)
         mailbox.post_commit.merge(own_records.publish_records(tx, mailbox.context, rows))
+
+
+def _load_new_claim(tx: Transaction, own_id: bytes, key: AccountKey) -> AccountEntry | None:
+    """Return the other member's published totals of an account if they differ from this member's published ones."""
+    if key.counterparty == own_id:
+        return None
+    claim = _load_entry(tx, key.counterparty, AccountKey(key.month, key.currency, own_id))
+    return None if _do_agree(_load_entry(tx, own_id, key), claim) else claim
+
+
+def _load_entry(tx: Transaction, member_id: bytes, key: AccountKey) -> AccountEntry:
+    value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION, key.to_key())
+    try:
+        return (
+            NO_ENTRY if value is None else parse_account_entry(decode_record(ACCOUNT_COLLECTION, key.to_key(), value))
+        )
+    except ProtocolError:
+        return NO_ENTRY
+
+
+def _do_agree(first: AccountEntry, second: AccountEntry) -> bool:
+    return not is_disputed(first, second) and not is_disputed(second, first)
 
 
 def _to_sale_row(sale: RecognizedSale, thread_id: bytes, own_member_id: bytes) -> TreasurySaleRow:

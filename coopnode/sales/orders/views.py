@@ -92,7 +92,7 @@ def build_order_view(
     return OrderView(
         id=thread_id.hex(),
         side=side.value,
-        status=order.status.value,
+        status=expiry.get_shown_status(order).value,
         number=order.number,
         reference=order.reference,
         member=counterparty.hex(),

@@ -43,6 +43,7 @@ class StripeFailure(StrEnum):
 
     UNREACHABLE = "unreachable"
     UNAUTHORIZED = "unauthorized"
+    DISPUTED = "disputed"
 
 
 def load_credentials(tx: Transaction, context: NodeContext) -> StripeCredentials | None:
@@ -135,6 +136,8 @@ def describe_problem(task: PaymentTask) -> Message | None:
         return Message("Your Stripe API key is missing, invalid or lacks permissions. Enter it again under Payments.")
     if task.error:
         return Message("This order could not be checked with Stripe and will be retried: {detail}", detail=task.error)
+    if task.refund_error == StripeFailure.DISPUTED:
+        return Message("The buyer has disputed this payment with their bank. Respond in Stripe's dashboard.")
     if task.refund_error:
         return Message("The refund failed and the buyer has not received it: {detail}", detail=task.refund_error)
     return None

@@ -17,7 +17,13 @@ import stripe
 
 from coopnode.common.money import currency_exponent, format_minor
 from coopnode.sales.payments.stripe_account import StripeFailure
-from coopnode.sales.payments.stripe_models import CheckoutSession, SessionState, StripeCallError, StripeRefund
+from coopnode.sales.payments.stripe_models import (
+    CheckoutSession,
+    SessionState,
+    StripeCallError,
+    StripeDispute,
+    StripeRefund,
+)
 
 API_URL_VARIABLE = "COOPNODE_STRIPE_API_URL"
 """Points the node at a test server instead of Stripe."""
@@ -88,6 +94,12 @@ class StripeGateway:
         with _translate_errors():
             page = self._api.refunds.list({"payment_intent": session.payment_intent_id, "limit": 100})
             return [_parse_refund(refund) for refund in page.auto_paging_iter()]
+
+    def list_disputes(self, session: CheckoutSession) -> list[StripeDispute]:
+        """Return all disputes about a paid session."""
+        with _translate_errors():
+            page = self._api.disputes.list({"payment_intent": session.payment_intent_id, "limit": 100})
+            return [_parse_dispute(dispute) for dispute in page.auto_paging_iter()]
 
     def create_refund(self, order_id: str, session: CheckoutSession, amount_minor: int, key: str) -> StripeRefund:
         """Refund part of a paid session. Stripe ignores a repetition with the same *key* for 24 hours."""
@@ -160,6 +172,17 @@ def _parse_refund(refund: stripe.Refund) -> StripeRefund:
         (fields.get("metadata") or {}).get(REFUND_KEY, ""),
         has_succeeded=refund.status == "succeeded",
         failure=fields.get("failure_reason") or str(refund.status) if has_failed else "",
+    )
+
+
+def _parse_dispute(dispute: stripe.Dispute) -> StripeDispute:
+    currency = dispute.currency.upper()
+    return StripeDispute(
+        dispute.id,
+        _from_stripe_amount(dispute.amount, currency),
+        currency,
+        is_open=dispute.status.removeprefix("warning_") in ("needs_response", "under_review"),
+        is_charged_back=dispute.status in ("needs_response", "under_review", "lost"),
     )
 
 

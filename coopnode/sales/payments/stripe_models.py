@@ -44,6 +44,18 @@ class StripeRefund:
     """Stripe's reason code if it has failed."""
 
 
+@dataclass(frozen=True, slots=True)
+class StripeDispute:
+    """A buyer's complaint to their bank about a payment."""
+
+    dispute_id: str
+    amount_minor: int
+    currency: str
+    is_open: bool
+    is_charged_back: bool
+    """Whether Stripe has taken the amount from the seller. It has not during an inquiry, or once the seller has won."""
+
+
 class StripeCallError(Exception):
     """A call failed. The message is a `StripeFailure` or Stripe's own text.
 

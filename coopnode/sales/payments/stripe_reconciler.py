@@ -1,11 +1,11 @@
-"""Keep orders in step with the seller's Stripe account: create payment links, and record payments and refunds.
+"""Keep orders in step with the seller's Stripe account: create payment links, and record what was paid and paid back.
 
 There is one procedure, which compares an order's events with what Stripe's API says now. Polling, webhooks and order
 changes only decide when it runs. A payment is therefore never taken from a webhook's word, and a run that is repeated
 or cut short by a crash is harmless:
 
 - A Checkout page can be paid only after its link is committed as an order event, so every payable page is known.
-- Payments and refunds are recorded under Stripe's IDs, which the order accepts once.
+- Payments, refunds and chargebacks are recorded under Stripe's IDs, which the order accepts once.
 - A refund request is stored before Stripe is called, and its key is looked for among Stripe's refunds first.
 """
 
@@ -30,7 +30,13 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.payments import recording, status, stripe_account
 from coopnode.sales.payments.recording import ReportedTransaction
 from coopnode.sales.payments.stripe_account import StripeFailure
-from coopnode.sales.payments.stripe_models import CheckoutSession, SessionState, StripeCallError, StripeRefund
+from coopnode.sales.payments.stripe_models import (
+    CheckoutSession,
+    SessionState,
+    StripeCallError,
+    StripeDispute,
+    StripeRefund,
+)
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.payment_tasks import PaymentTask
 
@@ -41,8 +47,8 @@ T = TypeVar("T")
 log = logging.getLogger(__name__)
 MIN_INTERVAL_MS, MAX_INTERVAL_MS = 5_000, 30 * 60_000
 """An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these."""
-FOLLOW_UP_MS = 30 * status.DAY_MS
-"""How long a paid order is still checked daily for refunds that were made in the dashboard or have failed."""
+FOLLOW_UP_MS = 180 * status.DAY_MS
+"""How long a paid order is still checked for refunds and chargebacks. Buyers usually have 120 days to dispute."""
 MAX_LINKS_PER_ORDER = 20
 """Keeps a buyer from using up the seller's messages for the order, which are needed to record payments."""
 _MAX_SLEEP_S = 60.0
@@ -113,7 +119,7 @@ class StripeReconciler:
         if is_waiting:
             next_check_ms = now_ms + min(max(age_ms // 10, MIN_INTERVAL_MS), MAX_INTERVAL_MS)
         elif age_ms < FOLLOW_UP_MS and any(session.state is SessionState.PAID for session in sessions):
-            next_check_ms = now_ms + status.DAY_MS
+            next_check_ms = now_ms + max(age_ms // 30, status.DAY_MS)
 
         def finish(mailbox: MessageBox) -> None:
             mailbox.tx.payment_tasks.finish(task, next_check_ms, error)
@@ -122,13 +128,13 @@ class StripeReconciler:
         await self._write(finish)
 
     async def _reconcile(self, task: PaymentTask) -> tuple[list[CheckoutSession], bool]:
-        """Bring one order up to date. Return its sessions, and whether a payment or refund is still expected."""
+        """Bring one order up to date. Return its sessions, and whether any outcome is still expected."""
         order = await self._load(task)
         links = status.list_payment_links(order)
         if not links and status.get_link_request(order) is None:
             return [], False
         gateway = await self._connect()
-        sessions, refunds = [], {}
+        sessions, refunds, disputes = [], {}, []
         for session_id in dict.fromkeys(link.payment_id for link in links):
             session = await asyncio.to_thread(gateway.get_session, session_id)
             if session.state is SessionState.OPEN and not _is_payable(order, session):
@@ -140,11 +146,15 @@ class StripeReconciler:
                 await self._write(recording.record_payment, task.thread_id, payment)
                 refunds[session] = await asyncio.to_thread(gateway.list_refunds, session)
                 await self._write(_record_refunds, task.thread_id, refunds[session])
+                disputes += await asyncio.to_thread(gateway.list_disputes, session)
             sessions.append(session)
+        if disputes:
+            await self._write(_record_disputes, task.thread_id, disputes)
         if task.refund_key:
             await self._refund(gateway, task, order.currency, refunds)
         await self._send_link(gateway, task, sessions)
         is_pending = any(_is_pending(refund) for listed in refunds.values() for refund in listed)
+        is_pending |= any(dispute.is_open for dispute in disputes)
         return sessions, is_pending or any(
             session.state in (SessionState.OPEN, SessionState.PROCESSING) for session in sessions
         )
@@ -279,3 +289,27 @@ def _record_refunds(mailbox: MessageBox, thread_id: bytes, refunds: Sequence[Str
             reversal = replace(transaction, payment_id=f"{refund.refund_id}/failed", amount_minor=-refund.amount_minor)
             if recording.record_refund(mailbox, thread_id, reversal):
                 mailbox.tx.payment_tasks.set_refund_error(thread_id, refund.failure)
+
+
+def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[StripeDispute]) -> None:
+    """Record each chargeback as a reversed payment, and as a payment again once the seller has won."""
+    for dispute in disputes:
+        order = recording.load_sale(mailbox, thread_id)
+        recorded = next((payment for payment in order.payments if payment.payment_id == dispute.dispute_id), None)
+        if dispute.is_charged_back:
+            # A bank may also take back what was already refunded, but an order cannot hold less than nothing.
+            is_foreign = dispute.currency != order.currency
+            held_minor = (
+                order.foreign_balances.get(dispute.currency, 0)
+                if is_foreign
+                else order.paid_minor - order.refunded_minor
+            )
+            payment_id, amount_minor = dispute.dispute_id, -min(dispute.amount_minor, max(held_minor, 0))
+        else:
+            payment_id, amount_minor = f"{dispute.dispute_id}/won", 0 if recorded is None else -recorded.amount_minor
+        if amount_minor:
+            transaction = ReportedTransaction(payment_id, amount_minor, dispute.currency, PaymentKind.STRIPE.value)
+            recording.record_payment(mailbox, thread_id, transaction)
+    task, is_open = mailbox.tx.payment_tasks.get(thread_id), any(dispute.is_open for dispute in disputes)
+    if is_open or (task is not None and task.refund_error == StripeFailure.DISPUTED):
+        mailbox.tx.payment_tasks.set_refund_error(thread_id, StripeFailure.DISPUTED if is_open else "")

@@ -22,7 +22,7 @@ class PaymentTask:
     """The idempotency key of the refund that the seller has requested; "" if none is in progress."""
     refund_minor: int
     refund_error: str
-    """Why the last refund failed."""
+    """Why the last refund failed, or that the payment is disputed."""
 
 
 class PaymentTaskTable:
@@ -75,5 +75,5 @@ class PaymentTaskTable:
         )
 
     def set_refund_error(self, thread_id: bytes, error: str) -> None:
-        """Record that an earlier refund has failed."""
+        """Record that an earlier refund has failed or a dispute is open; "" clears it."""
         self._db.execute("UPDATE payment_tasks SET refund_error = ? WHERE thread = ?", (error, thread_id))

@@ -143,6 +143,20 @@ def test_accounts_are_published_at_most_hourly(transport: FakeTransport) -> None
     assert get_member_totals(transport.net.run_operation("cara", rpc(GetTreasuryReport)), "anna")["sold"] == "30.00 EUR"
 
 
+def test_other_members_totals_are_confirmed_at_once(transport: FakeTransport) -> None:
+    net = transport.net
+    buy_flour(transport, "bert", 1)
+    publish_all_accounts(transport)
+    net.clock.tick(61)
+    buy_flour(transport, "bert", 1)
+    now_ms = net["bert"].context.env.now_ms()
+    net["bert"].context.write(lambda tx: tx.meta.set_int(treasury_reporting.LAST_PUBLISHED_KEY, now_ms))
+    for name, is_disputed in (("bert", False), ("anna", True), ("bert", False)):
+        net.run_operation(name, write_accounts)
+        (currency,) = net.run_operation("cara", rpc(GetTreasuryReport))["currencies"]
+        assert bool(currency["discrepancies"]) == is_disputed
+
+
 def test_only_treasurer_records_entries_and_all_nodes_see_them(transport: FakeTransport) -> None:
     net = transport.net
     fields = {"kind": "contribution", "amount": "250", "name": "Mill | Street", "description": 'a "gift"'}

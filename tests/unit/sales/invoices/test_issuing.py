@@ -12,6 +12,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
+from coopnode.sales.invoices import tax_ids
 from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
     SetInvoiceSettings,
@@ -316,3 +317,33 @@ def test_missing_or_unknown_document_is_reported(order_env: OrderEnvironment) ->
         export_document(order_env, "anna", order, "invoice")
     with pytest.raises(InvalidInputError, match="Choose one of: order, confirmation"):
         export_document(order_env, "anna", order, "letter")
+
+
+def test_peppol_needs_are_asked_for_before_a_number_is_drawn(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS)
+    order = order_env.buy(customer=order_environment.CUSTOMER | {"vat_id": "DE123456788"})
+    with pytest.raises(InvalidInputError, match="invoice settings: email address, phone number"):
+        order_env.send_event("anna", order, "invoice")
+    update_settings(order_env, email="anna@example.org", phone="+49 30 0000000")
+    order_env.send_event("anna", order, "invoice")
+    xml = export_file(order_env, "bert", order, "invoice", "2027-00001", "peppol")
+    assert b'<cbc:EndpointID schemeID="9930">DE123456788<' in xml
+
+
+def test_consumer_invoice_is_issued_but_refused_for_peppol(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.send_event("anna", order, "invoice")
+    with pytest.raises(InvalidInputError, match="customer gave neither a Peppol ID"):
+        export_file(order_env, "anna", order, "invoice", file_format="peppol")
+    assert "<cbc:CustomizationID>urn:cen.eu:en16931:2017<" in export_document(order_env, "anna", order, "invoice")
+
+
+def test_invalid_ids_from_the_buyers_node_do_not_block_the_invoice(
+    order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as modified_node:
+        for name in ("parse_vat_id", "parse_peppol_id"):
+            modified_node.setattr(tax_ids, name, str)
+        order = order_env.buy(customer=order_environment.CUSTOMER | {"vat_id": "DE123456789", "peppol": "0000:1"})
+    order_env.send_event("anna", order, "invoice")
+    assert "DE123456789" not in export_document(order_env, "anna", order, "invoice")

@@ -44,3 +44,17 @@ def test_exemption_code_must_apply_to_all_sales() -> None:
     for text in ("small business", "VATEX-EU-AE", "VATEX-"):
         with pytest.raises(InvalidInputError, match="is not a valid exemption code"):
             tax_ids.parse_exemption_code(text)
+
+
+def test_french_vat_id_is_checked_by_its_key() -> None:
+    assert tax_ids.parse_peppol_id("9957:FR32123456789") == "9957:FR32123456789"
+    with pytest.raises(InvalidInputError, match="wrong check digit"):
+        tax_ids.parse_vat_id("FR33123456789")
+
+
+def test_identifiers_get_the_form_that_peppol_requires() -> None:
+    assert tax_ids.parse_vat_id("NO 995 525 828") == "NO995525828MVA"
+    assert tax_ids.parse_peppol_id("0208:BE0403.019.261") == "0208:0403019261"
+    assert tax_ids.parse_registration("123456-7897", "SE") == "1234567897"
+    derived = [tax_ids.derive_peppol_id(vat_id) for vat_id in ("DK13585628", "NO995525828MVA", "SE123456789701")]
+    assert derived == ["0184:13585628", "0192:995525828", "0007:1234567897"]

@@ -16,7 +16,7 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import BlockGuests, SetGuestLimits
-from coopnode.sales.orders import notifications, reservations
+from coopnode.sales.orders import notifications, reservations, seller_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
@@ -162,3 +162,19 @@ def test_seller_sets_the_limit(env: OrderEnvironment) -> None:
     assert view(env, order)["status"] == "ordered"
     env.post.execute("anna", rpc(SetGuestLimits), stock_percent=10)
     assert view(env, order)["status"] == "accepted"
+
+
+def test_order_that_expired_on_the_pickup_shelf_is_listed_as_canceled(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2)
+    act(env, order, "shipment", status="ready")
+    pass_days(env, 30)
+    assert (view(env, order)["status"], get_available(env)) == ("canceled", 10)
+    assert [row["status"] for row in env.list_orders("anna")["orders"]] == ["canceled"]
+
+
+def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(seller_automation, "MAX_QUOTES_PER_ORDER", 3)
+    order = env.buy(("ten", 1), price_limit=None)
+    for status in ("quoted", "quoted", "rejected"):
+        env.send_event("bert", order, "request_quote", items=[["ten", 1]])
+        assert view(env, order)["status"] == status

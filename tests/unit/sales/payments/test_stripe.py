@@ -102,6 +102,34 @@ async def test_payment_is_found_by_polling_and_recorded_once(card: CardShop) -> 
     assert [entry["payment_id"] for entry in card.payment["transactions"]] == ["cs_test_0"]
 
 
+@pytest.mark.parametrize(("outcome", "state"), [("won", ("paid", 0)), ("lost", ("unpaid", 950))])
+async def test_late_chargeback_is_recorded_once(card: CardShop, outcome: str, state: tuple[str, int]) -> None:
+    await card.pay()
+    card.shop.send_event("anna", card.order, "shipment")
+    await card.poll(110 * DAY_MINUTES)
+    dispute = card.stripe.add_dispute(card.stripe.last_session, "warning_needs_response")
+    await card.poll(4 * DAY_MINUTES)
+    assert (card.state, "has disputed" in card.problems) == (("paid", 0), True), "an inquiry takes no money"
+    dispute["status"] = "needs_response"
+    await card.poll()
+    assert card.state == ("unpaid", 950)
+    with pytest.raises(InvalidInputError, match="no card payment left"):
+        card.refund(amount_minor=100)
+    dispute["status"] = outcome
+    await card.poll()
+    await card.poll(2 * DAY_MINUTES)
+    assert (card.state, card.problems) == (state, "")
+
+
+async def test_chargeback_after_a_refund_takes_the_rest(card: CardShop) -> None:
+    await card.pay()
+    card.refund(amount_minor=200)
+    await card.poll()
+    card.stripe.add_dispute(card.stripe.last_session, "lost")
+    await card.poll(DAY_MINUTES)
+    assert [entry["amount"]["minor"] for entry in card.payment["transactions"]] == [950, -200, -750]
+
+
 async def test_outage_is_explained_to_both_sides_and_loses_nothing(card: CardShop) -> None:
     card.stripe.is_down = True
     await card.poll(1)
