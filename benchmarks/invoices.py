@@ -7,8 +7,10 @@ import statistics
 import time
 from collections.abc import Iterator
 from decimal import Decimal
+from importlib import import_module
 
 from benchmarks.results import BenchmarkResult
+from coopnode.common.garbage_collector import reduce_collections
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.sales.invoices import files, models
 
@@ -17,6 +19,9 @@ TARGET_S = 0.5
 
 def benchmark_invoices(repeats: int = 9) -> Iterator[BenchmarkResult]:
     """Measure the processor time for the first PDF of a process, which loads library and fonts, and for later ones."""
+    # As in a node, which has its own modules loaded, but not the PDF library.
+    reduce_collections()
+    import_module("coopnode.sales.invoices.layout")
     for name, line_count, count in (("first", 10, 1), ("later", 10, repeats), ("later", 100, repeats)):
         invoice, times_s = _build_invoice(line_count), []
         for _ in range(count):

@@ -33,8 +33,8 @@ class MemberPrices:
         """Return the listing with the member's price and tiers, or unchanged if no discount applies.
 
         If the base price is discounted, `list_price` is the public price and `discount_name` names the discount. A
-        discount can leave a fraction of a minor unit. Pages show it, as `exact_minor` and `exact_price_tiers`;
-        the other fields are rounded up for sorting and planning.
+        discount can leave a fraction of a minor unit. Prices are rounded up, and the product page shows the exact
+        ones from `exact_price_minor` and `exact_price_tiers`.
         """
         list_price = listing["price"]
         if list_price is None:
@@ -56,9 +56,9 @@ class MemberPrices:
             return listing
         base_price = prices[0][1]
         exact_minor, tiers = base_price.unit_price_minor, _build_price_tiers(prices)
-        price = format_listing_price(record | {"price_minor": exact_minor}) or {}
         discounted = listing | {
-            "price": price | {"minor": ceil(exact_minor), "exact_minor": exact_minor},
+            "price": format_listing_price(record | {"price_minor": ceil(exact_minor)}),
+            "exact_price_minor": exact_minor,
             "price_tiers": [[quantity, ceil(minor)] for quantity, minor in tiers],
             "exact_price_tiers": tiers,
         }

@@ -115,7 +115,7 @@ def format_price(price: PriceSchema | UnitPriceSchema | Json) -> str:
         return format_base_price(price.minor, price.currency, price.base_quantity)
     if isinstance(price, PriceSchema):
         return format_money(price.minor, price.currency)
-    return format_base_price(price.get("exact_minor", price["minor"]), price["currency"], price.get("base_quantity", 1))
+    return format_base_price(price["minor"], price["currency"], price.get("base_quantity", 1))
 
 
 def get_gross_price_minor(listing: Json, quantity: int = 1) -> int:

@@ -128,7 +128,9 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     anna = open_offline_cli(market, "anna")
     assert anna.invoke("order", "invoice", "2027-00001", "--line", "flour").exit_code == 0
     file = market.net.path / "invoice.xml"
-    assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(file)).exit_code == 0
+    command = ("order", "document", "2027-00001", "invoice", "--file", str(file))
+    assert "cannot be sent via Peppol" in anna.invoke(*command).output
+    assert anna.invoke(*command, "--format", "ubl").exit_code == 0
     assert "<cbc:PayableAmount" in file.read_text("utf-8")
     pdf = file.with_suffix(".pdf")
     assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(pdf)).exit_code == 0

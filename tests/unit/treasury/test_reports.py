@@ -153,8 +153,7 @@ def test_other_members_totals_are_confirmed_at_once(transport: FakeTransport) ->
     net["bert"].context.write(lambda tx: tx.meta.set_int(treasury_reporting.LAST_PUBLISHED_KEY, now_ms))
     for name, is_disputed in (("bert", False), ("anna", True), ("bert", False)):
         net.run_operation(name, write_accounts)
-        (currency,) = net.run_operation("cara", rpc(GetTreasuryReport))["currencies"]
-        assert bool(currency["discrepancies"]) == is_disputed
+        assert bool(net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"]) == is_disputed
 
 
 def test_only_treasurer_records_entries_and_all_nodes_see_them(transport: FakeTransport) -> None:

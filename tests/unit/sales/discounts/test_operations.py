@@ -74,11 +74,6 @@ def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
         assert line["unit_price"]["text"] == unit_price
 
 
-def test_fraction_of_a_cent_is_displayed_as_it_is_charged(order_env: OrderEnvironment) -> None:
-    set_discount(order_env, percent="7.5")
-    assert get_member_price(order_env)["price"]["text"] == "2.3125 EUR" == estimate_unit_prices(order_env, 1)[True]
-
-
 def test_reciprocal_discount_is_capped_at_what_the_buyer_offers(order_env: OrderEnvironment) -> None:
     set_discount(order_env, audience="mutual")
     assert "discount_name" not in get_member_price(order_env)

@@ -116,4 +116,6 @@ def _find_party_violations(root: Element, codes: set[str]) -> list[str]:
 
 def _get_tax_key(category: Element | None) -> TaxKey:
     assert category is not None
-    return category.findtext("cbc:ID", "", NS), category.findtext("cbc:Percent", "", NS)
+    code, percent = category.findtext("cbc:ID", "", NS), category.findtext("cbc:Percent", "", NS)
+    is_breakdown = category.find("cbc:TaxExemptionReasonCode", NS) is not None
+    return code, "" if (code, percent, is_breakdown) == ("O", "0", True) else percent  # DE-R-014 wants that rate

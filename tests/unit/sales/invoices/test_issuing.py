@@ -321,7 +321,10 @@ def test_missing_or_unknown_document_is_reported(order_env: OrderEnvironment) ->
 
 def test_peppol_needs_are_asked_for_before_a_number_is_drawn(order_env: OrderEnvironment) -> None:
     update_settings(order_env, **INVOICE_SETTINGS)
-    order = order_env.buy(customer=order_environment.CUSTOMER | {"vat_id": "DE123456788"})
+    address = {"name": "Works", "street": "Lime Street 2", "postcode": "10115", "city": "Berlin", "country": "DE"}
+    order = order_env.buy(
+        customer=order_environment.CUSTOMER | {"name": "Works", "vat_id": "DE123456788", "billing_address": address}
+    )
     with pytest.raises(InvalidInputError, match="invoice settings: email address, phone number"):
         order_env.send_event("anna", order, "invoice")
     update_settings(order_env, email="anna@example.org", phone="+49 30 0000000")

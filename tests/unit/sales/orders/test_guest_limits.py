@@ -13,6 +13,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import BlockGuests, SetGuestLimits
@@ -175,6 +177,12 @@ def test_order_that_expired_on_the_pickup_shelf_is_listed_as_canceled(env: Order
 def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(seller_automation, "MAX_QUOTES_PER_ORDER", 3)
     order = env.buy(("ten", 1), price_limit=None)
+
+    def request_again(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        mailbox, body = MessageBox(tx, context), {"event": "request_quote", "items": [["ten", 1]]}
+        mailbox.send("order", body, thread_id=bytes.fromhex(order), to=[make_party_id(env.net["anna"].member_id)])
+        return None, mailbox.post_commit
+
     for status in ("quoted", "quoted", "rejected"):
-        env.send_event("bert", order, "request_quote", items=[["ten", 1]])
+        env.post.execute("bert", request_again)
         assert view(env, order)["status"] == status

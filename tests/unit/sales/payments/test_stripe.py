@@ -272,7 +272,7 @@ async def test_key_is_encrypted_never_shown_and_deleted_after_the_last_order(
     card.shop.net.run_operation("anna", rpc(RemovePaymentMethod), name="stripe")
     await card.pay()
     assert card.state == ("paid", 0)
-    await card.poll(31 * DAY_MINUTES)
+    await card.poll(181 * DAY_MINUTES)
     assert not await card.read(stripe_account.has_credentials)
 
 

@@ -61,7 +61,7 @@ def anna(coop: LocalCoop) -> str:
 def reveals_discount(response: HttpResponse) -> bool:
     """Return whether a response contains the discount's name or price."""
     assert response.status == 200, response.text
-    return bool(re.search(rf"{DISCOUNT_NAME}|11[.,]11|1111\b", response.text))
+    return bool(re.search(rf"{DISCOUNT_NAME}|11[.,](11|106)|1111\b", response.text))
 
 
 async def view_cart(node: RunningNode, anna: str, cookie: str = "") -> HttpResponse:
@@ -81,6 +81,7 @@ async def test_member_sees_its_price_everywhere(member: AdminSession, anna: str)
     page = await member.get(f"/listing/{anna}/flour")
     assert DISCOUNT_NAME in page.text
     assert "€11.11" in parse_page(page).text
+    assert "€11.106 before rounding" in parse_page(page).text
     assert "€12.34" in parse_page(page).text
     for path in ("/", "/?q=flour", f"/members/{anna}"):
         assert "€11.11" in parse_page(await member.get(path)).text, path
