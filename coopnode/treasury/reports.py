@@ -80,9 +80,10 @@ class TreasuryReport:
 
 
 def build_treasury_report(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReport:
-    """Build the treasury report for a period from all members' records."""
+    """Build the treasury report for a period from all members' records and this member's unpublished sales."""
     membership = context.require_membership()
-    reconciliation = LedgerSnapshot(tx, membership).apply_audits().reconcile(period)
+    ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id)
+    reconciliation = ledger.apply_audits().reconcile(period)
     posted_entries, approvals = list_journal_entries(tx, context), list_approved_spending(tx, membership)
     approved = {approval.poll_id: (approval.amount_minor, approval.currency) for approval in approvals}
     entries = [posted.entry for posted in posted_entries]

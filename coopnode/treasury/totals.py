@@ -117,6 +117,19 @@ class LedgerSnapshot:
         """Return whether the seller's and the buyer's report of a trade differ."""
         return trade[2] != trade[3] and sales_reports.is_disputed(*self._get_reports(trade))
 
+    def add_unpublished_sales(self, own_id: bytes) -> LedgerSnapshot:
+        """Count this member's trades that are not published yet, without disputing them. Do not `save` afterward."""
+        entries = {}
+        for account in self._tx.treasury_sales.list_unpublished_accounts():
+            rows = self._tx.treasury_sales.list_by_account(*account)
+            sold, bought = ([row for row in rows if row.is_sold == is_sold] for is_sold in (True, False))
+            entries[AccountKey(*account)] = sales_reports.build_account_entry(sold, bought)
+        if entries:
+            disputed = set(self.list_disputed_trades(AccountingPeriod(0, 999_912)))
+            self._override_entries(own_id, entries)
+            self._discrepancies = {trade: flag and trade in disputed for trade, flag in self._discrepancies.items()}
+        return self
+
     def apply_audits(self) -> LedgerSnapshot:
         """Count what this node's own audits have proven for trades that are still disputed. Do not `save` afterward."""
         for trade, audit in self._tx.treasury_totals.get_audits().items():
@@ -128,10 +141,7 @@ class LedgerSnapshot:
             for member_id, counterparty, entry in zip(
                 (seller, buyer), (buyer, seller), audits.apply_proof(reported, audit.proven), strict=True
             ):
-                if member_id not in self._current:
-                    self._current[member_id] = self._tx.treasury_totals.get_member_entries(member_id)
-                previous = self._previous[member_id] = self._current[member_id]
-                self._replace_account(member_id, previous | {AccountKey(month, currency, counterparty): entry})
+                self._override_entries(member_id, {AccountKey(month, currency, counterparty): entry})
         return self
 
     def get_accounts(self, period: AccountingPeriod) -> dict[bytes, MemberAccount]:
@@ -162,6 +172,12 @@ class LedgerSnapshot:
             stored.set_discrepancies(
                 [trade for trade, flag in self._discrepancies.items() if flag is is_mismatch], is_discrepant=is_mismatch
             )
+
+    def _override_entries(self, member_id: bytes, entries: MemberAccount) -> None:
+        if member_id not in self._current:
+            self._current[member_id] = self._tx.treasury_totals.get_member_entries(member_id)
+        previous = self._previous[member_id] = self._current[member_id]
+        self._replace_account(member_id, previous | entries)
 
     def _replace_account(self, member_id: bytes, current: MemberAccount) -> None:
         """Replace a member's reported sales and purchases, and record how the totals and discrepancies change."""

@@ -76,6 +76,11 @@ def is_creditor_reference(text: str) -> bool:
     return re.fullmatch("RF[0-9]{2}[A-Z0-9]{1,21}", text) is not None and iso11649.is_valid(text)
 
 
+def format_payment_reference(reference: str) -> str:
+    """Return a creditor reference in groups of four, as ISO 11649 prints it, and any other reference unchanged."""
+    return format_iban(reference) if is_creditor_reference(reference) else reference
+
+
 def make_payment_qr(invoice: Invoice) -> segno.QRCode | None:
     """Return an invoice's payment QR code, or None if it has none."""
     account = invoice.account

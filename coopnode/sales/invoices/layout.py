@@ -239,7 +239,7 @@ def _build_payment(invoice: Invoice) -> PaymentBlock:
             (_("Pay to"), account.name),
             ("IBAN", bank_details.format_iban(account.iban)),
             ("BIC", account.bic),
-            (_("Payment reference"), account.reference),
+            (_("Payment reference"), bank_details.format_payment_reference(account.reference)),
         ]
     heading = _("Payment due by {day}", day=_format_date(invoice.due_ms)) if invoice.due_ms else _("Payment")
     return PaymentBlock(heading, _drop_empty(facts), invoice.payment_terms)

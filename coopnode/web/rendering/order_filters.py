@@ -147,11 +147,6 @@ def format_payment_method(method: PaymentOptionSchema) -> str:
     return payment_views.describe_payment_method(method.name, method.kind, method.due_days)
 
 
-def format_payment_reference(reference: str) -> str:
-    """Return a creditor reference in groups of four, as ISO 11649 prints it, and any other reference unchanged."""
-    return bank_details.format_iban(reference) if bank_details.is_creditor_reference(reference) else reference
-
-
 def render_transfer_qr(payment: OrderPaymentSchema) -> Markup:
     """Return the QR code for transferring the amount due, or nothing if it is not a SEPA transfer."""
     account, amount = payment.account, payment.amount_due
@@ -202,7 +197,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "iban": bank_details.format_iban,
     "payment_kind": payment_views.get_kind_label,
     "payment_method": format_payment_method,
-    "payment_reference": format_payment_reference,
+    "payment_reference": bank_details.format_payment_reference,
     "payment_status": payment_views.get_payment_status_label,
     "transfer_qr": render_transfer_qr,
     "unit_symbol": format_unit,

@@ -16,7 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.invoices import bank_details, layout
+from coopnode.sales.invoices import bank_details, layout, peppol
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.invoices.models import Invoice
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
@@ -58,6 +58,7 @@ async def render_document(
             "document": document,
             "layout": layout.build_layout(document),
             "payment_qr": Markup(bank_details.render_svg(qr)),  # noqa: S704 - (SVG that we generate ourselves)
+            "is_peppol": isinstance(document, Invoice) and peppol.is_compliant(document),
             "order_path": order_path,
             "is_seller": is_seller,
         }

@@ -143,6 +143,15 @@ def test_accounts_are_published_at_most_hourly(transport: FakeTransport) -> None
     assert get_member_totals(transport.net.run_operation("cara", rpc(GetTreasuryReport)), "anna")["sold"] == "30.00 EUR"
 
 
+def test_own_report_includes_unpublished_sales(transport: FakeTransport) -> None:
+    buy_flour(transport, "bert", 1)
+    report = transport.net.run_operation("anna", rpc(GetTreasuryReport))
+    publish_all_accounts(transport)
+    published = transport.net.run_operation("cara", rpc(GetTreasuryReport))
+    assert get_member_totals(report, "anna") == get_member_totals(published, "anna")
+    assert report["discrepancies"] == []
+
+
 def test_other_members_totals_are_confirmed_at_once(transport: FakeTransport) -> None:
     net = transport.net
     buy_flour(transport, "bert", 1)
