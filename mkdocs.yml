@@ -69,6 +69,7 @@ nav:
       - operators/behind-a-router.md
       - operators/command-line.md
       - operators/backups.md
+      - operators/guest-data.md
       - operators/monitoring.md
       - operators/scaling.md
       - operators/hosting.md

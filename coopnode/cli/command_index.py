@@ -43,7 +43,7 @@ TOPICS = {
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
         "payment": CommandEntry("payment:payment", "Manage payment methods and refund card payments."),
         "tax": CommandEntry("tax:tax", "Manage tax rates by destination."),
-        "guest": CommandEntry("guest:guest", "Limit unpaid guest orders, or refuse a node's guests."),
+        "guest": CommandEntry("guest:guest", "Limit guest orders, or erase a guest's data."),
         "pickup-route": CommandEntry(
             "pickup_route:pickup_route", "Collect a buyer's orders from several sellers and deliver them."
         ),

@@ -124,9 +124,9 @@ class NodeConfig:
     auto_accept_orders: bool = True
     """Accept orders automatically when all items are in stock."""
     guest_checkouts_per_hour: int = 60
-    """Maximum guest checkouts per hour; 0 disables guest checkout."""
+    """Maximum guest checkouts per hour, and separately goal rooms opened by guests; 0 disables both."""
     guest_retention_days: int = 30
-    """Days after completion until a guest's order is deleted."""
+    """Days after completion until a guest's order or goal room is deleted."""
     max_listings: int = 0
     """Maximum number of this member's listings; 0 for the co-op's limit."""
     max_disk_mb: int = 0

@@ -1,4 +1,4 @@
-"""Guests hosted by this node in goal rooms, and recovery of their private links.
+"""Guests hosted by this node in goal rooms: their email addresses, erasure and the recovery of private links.
 
 A guest who loses their link cannot prove their identity, so only the member who hosts them can issue a new one. Doing
 so revokes the old link and emails the guest if possible, so that they notice any misuse.
@@ -15,10 +15,21 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.goal_rooms import guest_links, notifications, service
-from coopnode.goal_rooms.rpc_schemas import GuestLink, HostedGuest, HostedGuestList, ListRoomGuests, ResetGuestLink
+from coopnode.goal_rooms import erasure, guest_links, notifications, service
+from coopnode.goal_rooms.rpc_schemas import (
+    EraseRoomGuest,
+    GuestLink,
+    HostedGuest,
+    HostedGuestList,
+    ListRoomGuests,
+    ResetGuestLink,
+)
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
+from coopnode.sales.cart import checkout
+from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.rpc_schemas import ErasedGuestData, EraseGuestData
+from coopnode.sales.orders import loading as order_loading
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import RoomGuestRow, RoomSummaryRow
 
@@ -40,11 +51,9 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
             if loaded is None
             else loaded.room.get_active_participant(messages.make_party_id(context.member_id, summary.seat))
         )
-        if loaded is None or participant is None:
+        row = next((row for row in tx.goal_rooms.list_guests(summary.room_id) if row.seat == summary.seat), None)
+        if loaded is None or participant is None or row is None:
             continue
-        email = next(
-            (guest.email for guest in tx.goal_rooms.list_guests(summary.room_id) if guest.seat == summary.seat), ""
-        )
         guests.append(
             HostedGuest(
                 room=summary.room_id.hex(),
@@ -53,7 +62,7 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
                 name=participant.name,
                 role=summary.role,
                 status=summary.status,
-                email=email,
+                email=row.email,
                 created_ms=loaded.room.created_at_ms,
                 changed_ms=summary.changed_ms,
             )
@@ -63,16 +72,51 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
 
 def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestLink) -> tuple[GuestLink, PostCommit]:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
-    room_query = " ".join(request.room.split()).casefold()
-    # Search all guests, not only the listed ones.
-    summaries = [summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)]
-    guest = _resolve_guest(_serialize_guests(tx, context, summaries), request.guest)
+    guest = _find_guest(tx, context, request.room, request.guest)
     room_id = bytes.fromhex(guest.room)
     token = guest_links.issue_guest_token(tx, context, room_id, guest.seat, guest.email)
     mailbox = MessageBox(tx, context)
     if guest.email:
         notifications.queue_notifications(mailbox, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
     return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name), mailbox.post_commit
+
+
+def erase_room_guest(
+    tx: Transaction, context: NodeContext, request: EraseRoomGuest
+) -> tuple[ErasedGuestData, PostCommit]:
+    """Erase one guest of a room; see `erasure.erase_guest`. Raises NotFoundError or InvalidInputError."""
+    hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
+    rows = [row for row in tx.goal_rooms.list_guests(bytes.fromhex(hosted.room)) if row.seat == hosted.seat]
+    for row in rows:
+        erasure.erase_guest(mailbox, row)
+    return ErasedGuestData(checkouts=0, rooms=len(rows)), mailbox.post_commit
+
+
+def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[None, PostCommit]:
+    """Erase the guest who owns a private link. Raises NotFoundError."""
+    mailbox = MessageBox(tx, context)
+    erasure.erase_guest(mailbox, guest_links.require_guest_by_token(tx, token))
+    return None, mailbox.post_commit
+
+
+def erase_guest_by_email(
+    tx: Transaction, context: NodeContext, request: EraseGuestData
+) -> tuple[ErasedGuestData, PostCommit]:
+    """Erase the checkouts and rooms for which a guest entered this address here. Raises NotFoundError if none."""
+    email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
+    checkouts = [
+        orders
+        for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
+        if any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].casefold() == email for row in orders)
+    ]
+    room_guests = [guest for guest in tx.goal_rooms.list_guests_with_email() if guest.email.casefold() == email]
+    if not checkouts and not room_guests:
+        raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
+    for orders in checkouts:
+        checkout.erase_checkout(mailbox, orders)
+    for guest in room_guests:
+        erasure.erase_guest(mailbox, guest)
+    return ErasedGuestData(checkouts=len(checkouts), rooms=len(room_guests)), mailbox.post_commit
 
 
 def parse_email(text: str) -> str:
@@ -85,8 +129,8 @@ def parse_email(text: str) -> str:
     return email
 
 
-def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> None:
-    """Set a guest's email address for link recovery. Raises InvalidInputError.
+def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str) -> None:
+    """Set a guest's email address and ask its owner for consent to updates. Raises InvalidInputError.
 
     It can be set only once; otherwise a link holder could make this node email arbitrary addresses.
     """
@@ -95,6 +139,27 @@ def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> None:
     if not parse_email(email):
         raise InvalidInputError("Enter your email address.")
     tx.goal_rooms.save_guest(replace(guest, email=parse_email(email)))
+    request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email))
+
+
+def register_guest(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:
+    """Return the token of a new guest, and ask for consent to updates if *email* is given. Raises InvalidInputError."""
+    token = guest_links.issue_guest_token(tx, context, room_id, seat, parse_email(email))
+    request_email_consent(tx, context, room_id, seat, parse_email(email))
+    return token
+
+
+def request_email_consent(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> None:
+    """Ask the owner of an address whether they want email about a room."""
+    subscription_id, scope = guest_links.get_subscription_id(room_id, seat), notifications.get_notification_scope(seat)
+    email_consent.request_consent(tx, context, subscription_id, email, room_id, scope)
+
+
+def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> HostedGuest:
+    room_query = " ".join(room.split()).casefold()
+    # Search all guests, not only the listed ones.
+    summaries = [summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)]
+    return _resolve_guest(_serialize_guests(tx, context, summaries), name)
 
 
 def _matches_room(summary: RoomSummaryRow, room_query: str) -> bool:
@@ -119,4 +184,9 @@ def _resolve_guest(guests: list[HostedGuest], name: str) -> HostedGuest:
     return matches[0]
 
 
-OPERATIONS = (query(ListRoomGuests, list_guests), mutation(ResetGuestLink, reset_guest_link))
+OPERATIONS = (
+    query(ListRoomGuests, list_guests),
+    mutation(ResetGuestLink, reset_guest_link),
+    mutation(EraseRoomGuest, erase_room_guest),
+    mutation(EraseGuestData, erase_guest_by_email),
+)

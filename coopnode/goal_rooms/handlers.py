@@ -10,7 +10,15 @@ import hashlib
 import logging
 from collections.abc import Iterable, Sequence
 
-from coopnode.goal_rooms import incoming_entry_limits, key_announcements, notifications, orders, reminders, service
+from coopnode.goal_rooms import (
+    erasure,
+    incoming_entry_limits,
+    key_announcements,
+    notifications,
+    orders,
+    reminders,
+    service,
+)
 from coopnode.goal_rooms.incoming_entry_limits import RoomMembership
 from coopnode.goal_rooms.service import LoadedRoom
 from coopnode.p2p.messaging.handlers import MessageHandler
@@ -193,7 +201,12 @@ def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
     validation.check_fields(
         message.body,
         {"room": validation.binary(ROOM_ID_BYTES)},
-        {"entries": validation.array(_ENTRY_ROW, 1, MAX_BATCH_ENTRIES), "want": _IDS, "have": _IDS},
+        {
+            "entries": validation.array(_ENTRY_ROW, 1, MAX_BATCH_ENTRIES),
+            "want": _IDS,
+            "have": _IDS,
+            "erase": validation.boolean,
+        },
     )
 
 
@@ -202,13 +215,23 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     rooms, new = mailbox.tx.goal_rooms, dict[tuple[bytes, bytes], list[bytes]]()
     for count, data in mailbox.tx.messages.list_after(thread_id, rooms.get_thread_cursor(thread_id)):
         message = messages.decode_direct_message(data)
-        rooms.set_thread_cursor(thread_id, count)
         room_id, sender = message.body["room"], message.member_id
+        if rooms.is_erased(room_id):
+            if sender != mailbox.context.member_id or not message.body.get("erase"):  # Our request is still to be sent.
+                erasure.delete_room_thread(mailbox.tx, thread_id)
+            break
+        rooms.set_thread_cursor(thread_id, room_id, count)
+        if message.body.get("erase"):
+            rooms.add_erasure_request(room_id, sender)
+            new.setdefault((room_id, sender), [])
         if "entries" in message.body:
             new.setdefault((room_id, sender), []).extend(_ingest_entries(mailbox, room_id, message))
         if sender != mailbox.context.member_id and "want" in message.body and mailbox.can_send:
             _serve_entry_request(mailbox, room_id, sender, message.body["want"], message.body.get("have", ()))
     for (room_id, sender), entry_ids in new.items():
+        erasure.apply_erasure_request(mailbox, room_id)
+        if rooms.is_erased(room_id):
+            continue
         if entry_ids:
             with incoming_entry_limits.charge_work_to(mailbox, sender):
                 service.run_new_entries_hooks(mailbox, room_id, entry_ids)
@@ -285,6 +308,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     """Run periodic goal room tasks: post updates and reminders, send unsent log entries, request missing ones."""
     orders.post_order_updates(mailbox)
     reminders.send_due_reminders(mailbox)
+    erasure.erase_expired_guests(mailbox)
     key_announcements.announce_key_rotation(mailbox)
     rooms, now_ms, own_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), mailbox.context.member_id
     for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():

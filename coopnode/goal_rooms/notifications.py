@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
 
+from coopnode.goal_rooms import guest_links
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, ISSUE, ORDER, RENEWAL, TASK, ChangeKind
@@ -21,6 +22,7 @@ from coopnode.protocol.goal_rooms.models import (
 )
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.sales.orders import notifications as order_notifications
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.goal_rooms import RoomSummaryRow
 from coopnode.storage.tables.notifications import DeliveryChannel
 
@@ -191,9 +193,9 @@ def _notify_of_changes(
 def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
     """Queue notifications for a goal room participant, at most one of each kind until they view the room."""
     notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
-    email = next((guest.email for guest in mailbox.tx.goal_rooms.list_guests(room_id) if guest.seat == seat), "")
+    consent = mailbox.tx.email_subscriptions.get_consent(guest_links.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(
-        mailbox.context.config, is_guest=seat != MEMBER_SEAT, has_email=bool(email)
+        mailbox.context.config, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
     )
     if seat != MEMBER_SEAT:
         channels |= {DeliveryChannel.WEB}  # Otherwise an absent guest would get an email for every message.

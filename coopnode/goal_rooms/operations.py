@@ -116,10 +116,7 @@ def invite_participant(
         ):
             raise InvalidInputError("Someone in this room already has this name. Choose a different one.")
         guest_seat = guest_links.find_free_seat(context, loaded.room)
-        # Create the link first, because the invitation email contains it.
-        token = guest_links.issue_guest_token(
-            tx, context, loaded.room_id, guest_seat, guests.parse_email(request.email)
-        )
+        token = guests.register_guest(tx, context, loaded.room_id, guest_seat, request.email)
         party = messages.make_party_id(context.member_id, guest_seat)
         loaded = _append_invitation(mailbox, loaded, party, guest_name, role, history_access, seat)
     view = build_room_response(tx, context, loaded, seat)
@@ -147,6 +144,8 @@ def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> t
             guests=", ".join(guests),
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
+    for guest in tx.goal_rooms.list_guests(loaded.room_id):
+        tx.email_subscriptions.delete(guest_links.get_subscription_id(loaded.room_id, guest.seat))
     tx.goal_rooms.delete_room(loaded.room_id)
     return RoomReference(loaded.room_id.hex()), PostCommit()
 
@@ -161,9 +160,7 @@ def create_guest_room(
     view, post_commit = create_room(
         tx, context, CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat)
     )
-    token = guest_links.issue_guest_token(
-        tx, context, bytes.fromhex(view.room), seat, guests.parse_email(request.email)
-    )
+    token = guests.register_guest(tx, context, bytes.fromhex(view.room), seat, request.email)
     return OpenRoomResponse(**structs.asdict(view), access_token=token, url=f"{site_url}/room/{token}"), post_commit
 
 

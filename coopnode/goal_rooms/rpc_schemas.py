@@ -15,6 +15,7 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.common.rpc import RpcRequest
 from coopnode.goal_rooms.schemas import RoomActionResponse, RoomResponse
+from coopnode.sales.guests.rpc_schemas import ErasedGuestData
 
 ActionValue = str | int | bool | Sequence[str | Mapping[str, str]]
 ActionFields = Mapping[str, ActionValue]
@@ -221,6 +222,13 @@ class GuestLink(Struct, kw_only=True):
 
 class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
     """Replace a guest's private link and notify them by email."""
+
+    room: str
+    guest: str
+
+
+class EraseRoomGuest(RpcRequest[ErasedGuestData], tag="room.guest.erase"):
+    """Erase a guest's link and email address, and on all nodes the room itself if the guest opened it."""
 
     room: str
     guest: str

@@ -20,6 +20,7 @@ from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.tables.blocks import BlockTable
 from coopnode.storage.tables.catalogs import CatalogTable
+from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.storage.tables.feeds import FeedTable
 from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
@@ -103,6 +104,7 @@ class Transaction:
     treasury_totals: TreasuryTotalsTable
     storefronts: StorefrontTable
     notifications: NotificationTable
+    email_subscriptions: EmailSubscriptionTable
     feed_sales: FeedSaleTable
     goal_rooms: GoalRoomTable
     rfq_responses: RfqResponseTable
@@ -286,6 +288,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         TreasuryTotalsTable(connection),
         StorefrontTable(connection),
         NotificationTable(connection),
+        EmailSubscriptionTable(connection),
         FeedSaleTable(connection),
         GoalRoomTable(connection),
         RfqResponseTable(connection),

@@ -440,8 +440,7 @@ CREATE INDEX notifications_pending_email ON notifications (at_ms) WHERE NOT emai
 -- Encrypted order links of guests.
 CREATE TABLE guest_links (
     cart_id BLOB PRIMARY KEY,
-    ciphertext BLOB NOT NULL,
-    email_status INTEGER NOT NULL DEFAULT 2
+    ciphertext BLOB NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- Saved replies to customers.
@@ -544,7 +543,18 @@ CREATE TABLE room_deliveries (
 -- Progress through each message thread that carries room entries.
 CREATE TABLE room_threads (
     thread BLOB PRIMARY KEY,
+    room BLOB NOT NULL,
     last_seq INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Requests to erase a room that could not be verified yet, and tombstones of erased rooms.
+CREATE TABLE room_erasure_requests (
+    room BLOB NOT NULL,
+    member_id BLOB NOT NULL,
+    PRIMARY KEY (room, member_id)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE erased_rooms (
+    room BLOB PRIMARY KEY
 ) STRICT, WITHOUT ROWID;
 
 -- Guests who take part in a goal room through this node.
@@ -650,11 +660,25 @@ CREATE TABLE treasury_audits (
     PRIMARY KEY (month, currency, seller, buyer)
 ) STRICT, WITHOUT ROWID;
 
--- Confirmation emails sent to guests, for rate limiting.
-CREATE TABLE email_confirmation_requests (
-    recipient TEXT NOT NULL,
+-- Requests for consent that were emailed to guests, for rate limiting.
+CREATE TABLE email_consent_requests (
+    address_key TEXT NOT NULL,
+    subscription_id BLOB NOT NULL,
     at_ms INTEGER NOT NULL,
-    PRIMARY KEY (recipient, at_ms)
+    PRIMARY KEY (address_key, subscription_id)
+) STRICT, WITHOUT ROWID;
+
+-- Whether a guest has agreed to email about a checkout or a goal room.
+CREATE TABLE email_subscriptions (
+    id BLOB PRIMARY KEY,
+    address_key TEXT NOT NULL,
+    consent INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Addresses whose owners do not want to be asked for consent.
+CREATE TABLE email_blocks (
+    address_key TEXT PRIMARY KEY,
+    until_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- Goal room reminders.

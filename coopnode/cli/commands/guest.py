@@ -1,4 +1,4 @@
-"""The `coopnode guest` commands: limits on guest orders."""
+"""The `coopnode guest` commands: limits on guest orders, and erasure."""
 
 from __future__ import annotations
 
@@ -6,13 +6,19 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.sales.guests.rpc_schemas import BlockGuests, GetGuestSettings, GuestSettingsView, SetGuestLimits
+from coopnode.sales.guests.rpc_schemas import (
+    BlockGuests,
+    EraseGuestData,
+    GetGuestSettings,
+    GuestSettingsView,
+    SetGuestLimits,
+)
 
 
 @click.group("guest")
 @with_examples("coopnode guest set --stock-percent 20", "coopnode guest block 'Corner Shop'")
 def guest() -> None:
-    """Limit unpaid guest orders, or refuse a node's guests."""
+    """Limit guest orders, or erase a guest's data."""
 
 
 @guest.command("show")
@@ -54,6 +60,24 @@ def block_guests(state: CliContext, member: str, *, as_json: bool) -> None:
 def unblock_guests(state: CliContext, member: str, *, as_json: bool) -> None:
     """Admit the guests of MEMBER's node again."""
     _print_settings(state.execute(BlockGuests(member, is_blocked=False)), as_json=as_json)
+
+
+@guest.command("erase")
+@click.argument("email")
+@json_option
+@with_examples("coopnode guest erase rosa@example.org")
+@pass_state
+def erase_guest(state: CliContext, email: str, *, as_json: bool) -> None:
+    """Erase the checkouts and goal rooms of the guest who entered EMAIL on your site.
+
+    Orders that are not accepted yet are canceled. Your own sales records and invoices are kept.
+    """
+    erased = state.execute(EraseGuestData(email))
+    if as_json:
+        output.print_json(erased)
+    else:
+        checkouts, rooms = output.pluralize(erased.checkouts, "checkout"), output.pluralize(erased.rooms, "goal room")
+        output.print_line(f"Erased the guest from {checkouts} and {rooms}.")
 
 
 def _print_settings(settings: GuestSettingsView, *, as_json: bool) -> None:

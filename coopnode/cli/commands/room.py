@@ -15,6 +15,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 from coopnode.goal_rooms.rpc_schemas import (
     ActionValue,
     CreateRoom,
+    EraseRoomGuest,
     GetRoom,
     InviteToRoom,
     ListRoomGuests,
@@ -232,6 +233,24 @@ def reset_guest_link(state: CliContext, room: str, guest: str, *, as_json: bool)
         output.print_json(response)
     else:
         _print_link(state, response.access_token)
+
+
+@guest_group.command("erase")
+@click.argument("room")
+@click.argument("guest")
+@json_option
+@with_examples("coopnode room guest erase energy 'Rosa Lind'")
+@pass_state
+def erase_guest(state: CliContext, room: str, guest: str, *, as_json: bool) -> None:
+    """Erase GUEST's link and email address.
+
+    If the guest opened ROOM, the room is deleted for all participants.
+    """
+    erased = state.execute(EraseRoomGuest(room, guest))
+    if as_json:
+        output.print_json(erased)
+    else:
+        output.print_line("The guest's data has been erased.")
 
 
 @room.group("participant")

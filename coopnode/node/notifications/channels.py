@@ -9,11 +9,13 @@ from __future__ import annotations
 import hashlib
 from dataclasses import dataclass
 from email.message import EmailMessage
+from email.policy import Policy
 from email.utils import formataddr, formatdate
 from typing import Protocol
 
 import aiohttp
 import aiosmtplib
+from yarl import URL
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.schemas import Json, to_json
@@ -32,6 +34,14 @@ PERMANENT_SMTP_CODES = range(500, 600)
 
 
 @dataclass(frozen=True, slots=True)
+class GuestRecipient:
+    """A guest who may be sent an email. Only `guest_email.address_to_guest` creates one."""
+
+    address: str
+    unsubscribe_url: str
+
+
+@dataclass(frozen=True, slots=True)
 class OutgoingNotification:
     """A notification waiting to be sent."""
 
@@ -40,8 +50,10 @@ class OutgoingNotification:
     """The webhook payload. Its `text` field is the human-readable message."""
     subject: str
     """The email subject."""
-    recipient: str = ""
-    """The recipient's email address; empty for the operator."""
+    recipient: GuestRecipient | None = None
+    """None for the operator."""
+    is_obsolete: bool = False
+    """Whether to discard it unsent, for example because the order was erased or consent is missing."""
 
 
 class NotificationDeliveryError(Exception):
@@ -134,7 +146,7 @@ class EmailChannel:
         text: str = notification.body["text"]
         message = EmailMessage()
         message["From"] = formataddr((" ".join(context.config.name.split()), context.config.email))
-        message["To"] = notification.recipient or context.config.email
+        message["To"] = context.config.email if notification.recipient is None else notification.recipient.address
         message["Subject"] = " ".join(notification.subject.split())
         message["Date"] = formatdate(context.env.now_ms() / 1_000)
         # Stable across retries so that recipients can deduplicate.
@@ -142,7 +154,21 @@ class EmailChannel:
         message["Message-ID"] = f"<{digest}@{context.config.email.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
         message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
+        if notification.recipient is not None:  # One-click unsubscribing (RFC 8058)
+            message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(notification.recipient.unsubscribe_url)}>")
+            message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
         return message
+
+
+class _UnsubscribeHeader(str):
+    """A header that stays on one line. `email` would encode a long URL in a way that mail providers cannot read."""
+
+    __slots__ = ()
+    name = "List-Unsubscribe"
+
+    def fold(self, *, policy: Policy) -> str:
+        """Return the header's line."""
+        return f"{self.name}: {self}{policy.linesep}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,14 +6,15 @@ details.
 
 from __future__ import annotations
 
-from coopnode.common.config import is_email_address
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.goal_rooms import guest_links, rfq_responses
 from coopnode.goal_rooms import notifications as room_notifications
 from coopnode.goal_rooms.notifications import RoomNotificationKind
 from coopnode.goal_rooms.service import MEMBER_SEAT
+from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
 
@@ -30,7 +31,7 @@ def build_notification(
 ) -> OutgoingNotification | None:
     """Build the notification for a goal room update or an RFQ response.
 
-    Returns None if the guest it is for has lost access, or the room was deleted.
+    Returns None if the guest it is for has lost access or may not be emailed, or the room was deleted.
     """
     if notice.side == rfq_responses.NOTIFICATION_SCOPE:
         return _build_rfq_notification(tx, context, notice, url)
@@ -48,14 +49,14 @@ def build_notification(
             (candidate for candidate in tx.goal_rooms.list_guests(notice.thread_id) if candidate.seat == seat), None
         )
         access_token = "" if guest is None else guest_links.decrypt_guest_token(context, guest)
-        if guest is None or not access_token or not is_email_address(guest.email):
+        if guest is None or not access_token:
             return None
         recipient, page_url = guest.email, f"{url}/room/{access_token}"
         link_label = _("Open the room here (do not share this link):")
     elif not tx.goal_rooms.has_room(notice.thread_id):
         return None
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
-    summary = describe_update(notice.event_kind)
+    summary = "" if notice.event_kind == CONSENT_REQUEST_EVENT else describe_update(notice.event_kind)
     body = {
         "id": notification_id,
         "kind": "room",
@@ -67,7 +68,11 @@ def build_notification(
         "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    return OutgoingNotification(notification_id, body, summary, recipient)
+    notification = OutgoingNotification(notification_id, body, summary)
+    if seat == MEMBER_SEAT:
+        return notification
+    subscription_id = guest_links.get_subscription_id(notice.thread_id, seat)
+    return guest_email.address_to_guest(tx, context, notification, subscription_id, recipient, url)
 
 
 def _build_rfq_notification(

@@ -6,19 +6,17 @@ order. Goal room notifications are built in a separate module.
 
 from __future__ import annotations
 
-import json
-
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
-from coopnode.common.config import is_email_address
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.node.notifications import goal_rooms
+from coopnode.node.notifications import goal_rooms, guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.sales.orders import descriptions as order_descriptions
-from coopnode.sales.orders import handlers as order_handlers
+from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.storefronts import licenses
 from coopnode.storage import Transaction
@@ -47,8 +45,10 @@ def get_due_notifications(
             notification = (
                 None if order_row is None else _build_order_notification(tx, context, notice, order_row, catalog, url)
             )
-        if notification is not None:
-            notifications.append(notification)
+        # If left in the queue, obsolete notifications would fill every batch and hold up newer ones.
+        notifications.append(
+            notification or OutgoingNotification(str(notice.notification_id), {}, "", is_obsolete=True)
+        )
     return notifications
 
 
@@ -65,7 +65,7 @@ def _build_order_notification(
     catalog: CatalogReader,
     url: str,
 ) -> OutgoingNotification | None:
-    """Build an order notification. Returns None for a guest whose email address is no longer known."""
+    """Build an order notification. Returns None for a guest who may not be emailed."""
     membership = context.require_membership()
     recipient, page_url, language = (
         "",
@@ -73,19 +73,20 @@ def _build_order_notification(
         i18n.get_locale(),
     )
     if notice.side == GUEST_SIDE:
-        recipient, language = _get_guest_contact(tx, context, notice.thread_id)
+        recipient, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
+        language = i18n.find_supported_locale([language.partition("-")[0].lower()]) or i18n.ENGLISH
         access_token = order_notifications.get_access_token(tx, context, order_row.cart_id)
         page_url = f"{url}/order/{access_token}" if access_token else ""
-        if not recipient:
-            return None
-        if notice.event_kind == order_notifications.OPT_IN_EVENT:
-            return _build_opt_in_request(context, notice, order_row, recipient, language, url)
     with i18n.use_locale(language):
-        summary = order_descriptions.format_notification(
-            notice.event_kind,
-            order_notifications.get_order_side(notice.side),
-            number=order_row.number,
-            name=catalog.get_member_name(order_row.member_id),
+        summary = (
+            ""
+            if notice.event_kind == CONSENT_REQUEST_EVENT
+            else order_descriptions.format_notification(
+                notice.event_kind,
+                order_notifications.get_order_side(notice.side),
+                number=order_row.number,
+                name=catalog.get_member_name(order_row.member_id),
+            )
         )
         link_label = (
             _("Track your order here (do not share this link):") if recipient else _("View details in your dashboard:")
@@ -104,7 +105,11 @@ def _build_order_notification(
         "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    return OutgoingNotification(notification_id, body, summary, recipient)
+    notification = OutgoingNotification(notification_id, body, summary)
+    if notice.side != GUEST_SIDE:
+        return notification
+    with i18n.use_locale(language):
+        return guest_email.address_to_guest(tx, context, notification, order_row.cart_id or b"", recipient, url)
 
 
 def _build_license_notification(context: NodeContext, notice: NotificationRow, url: str) -> OutgoingNotification:
@@ -125,45 +130,3 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
         "at_ms": notice.at_ms,
     }
     return OutgoingNotification(str(body["id"]), body, summary)
-
-
-def _build_opt_in_request(
-    context: NodeContext, notice: NotificationRow, order_row: OrderRow, recipient: str, language: str, url: str
-) -> OutgoingNotification | None:
-    """Build the email that asks a guest buyer to opt in to order updates. It contains no user-supplied text."""
-    if order_row.cart_id is None:
-        return None
-    membership = context.require_membership()
-    with i18n.use_locale(language):
-        lines = (
-            _("Do you want updates about your order from {name}?", name=membership.roster.name),
-            _("An order was placed with this email address. If it was you, confirm on this page:"),
-            f"{url}/order/subscribe/{order_notifications.make_opt_in_code(context, order_row.cart_id)}",
-            _("If it was not you, ignore this email. You will not receive any more messages."),
-        )
-    notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
-    return OutgoingNotification(
-        notification_id,
-        {"id": notification_id, "kind": "email_opt_in", "text": "\n\n".join(lines)},
-        lines[0],
-        recipient,
-    )
-
-
-def _get_guest_contact(tx: Transaction, context: NodeContext, thread_id: bytes) -> tuple[str, str]:
-    """Return a guest's email address and language."""
-    mailbox = MessageBox(tx, context)
-    order, price_limit = (
-        order_handlers.reduce_thread(mailbox.load_thread(thread_id)),
-        tx.orders.get_price_limit(thread_id),
-    )
-    if order is None:
-        return "", i18n.ENGLISH
-    customer = ({} if price_limit is None else json.loads(price_limit.private)) | order_handlers.load_customer(
-        mailbox, order
-    )
-    language = str((order.request or {}).get("language", ""))
-    email = str(customer.get("email", ""))  # untrusted input: must be a single address, not a list of recipients
-    return email if is_email_address(email) else "", i18n.find_supported_locale(
-        [language.partition("-")[0].lower()]
-    ) or i18n.ENGLISH

@@ -191,7 +191,8 @@ async def _send_due(
         if now_ms < next_ms or _is_cancelling():
             continue
         try:
-            await channel.send(notification)
+            if not notification.is_obsolete:
+                await channel.send(notification)
         except NotificationDeliveryError as error:
             log.warning("Could not send notification: %s", error)
             if not error.is_permanent:

@@ -18,6 +18,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -123,9 +124,7 @@ def check_out(
             payment_method=draft.payment_method,
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
-        order_notifications.request_email_opt_in(
-            tx, context, checkout_id, access_token, customer["email"]
-        )  # so that emails can link to the orders
+        order_notifications.request_email_consent(tx, context, checkout_id, access_token, customer["email"])
     return True, mailbox.post_commit
 
 
@@ -216,16 +215,21 @@ def submit_buyer_event(
     return None, mailbox.post_commit
 
 
-def erase_guest_data(
-    tx: Transaction, context: NodeContext, access_token: str, erasure_request: str
-) -> tuple[None, PostCommit]:
-    """Erase a guest's personal data and invalidate the access token of their checkout.
+def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -> tuple[None, PostCommit]:
+    """Erase the guest checkout that an access token unlocks. Raises NotFoundError or InvalidInputError."""
+    mailbox = MessageBox(tx, context)
+    erase_checkout(mailbox, list_checkout_orders(tx, access_token))
+    return None, mailbox.post_commit
 
-    Unaccepted orders are canceled; sellers of accepted ones receive *erasure_request*. Pending messages are still
+
+def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
+    """Erase a guest's personal data from the orders of one checkout, and invalidate its access token.
+
+    Unaccepted orders are canceled; sellers of accepted ones are asked to erase theirs. Pending messages are still
     delivered, without name and address.
     """
-    mailbox = MessageBox(tx, context)
-    for row in list_checkout_orders(tx, access_token):
+    tx, erasure_request = mailbox.tx, _("Please delete my name and address as soon as the law allows.")
+    for row in orders:
         if row.side != GUEST_SIDE:
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
@@ -240,7 +244,6 @@ def erase_guest_data(
         if not guest_retention.is_own_sale(tx, row.thread_id):
             tx.messages.erase_private_parts(row.thread_id)
     tx.notifications.delete_orphaned_tokens()
-    return None, mailbox.post_commit
 
 
 def hash_access_token(access_token: str) -> bytes:

@@ -5,6 +5,7 @@ If the seller is this node's own member, the seller's record is kept, as the law
 
 from __future__ import annotations
 
+from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
@@ -15,11 +16,15 @@ INACTIVE_DAYS = 180
 """An order with no activity for this long counts as ended, since few buyers confirm receipt."""
 
 
+def get_cutoffs_ms(context: NodeContext) -> tuple[int, int]:
+    """Return the times before which a guest's data must have ended, or last changed, to be due for deletion."""
+    now_ms, days = context.env.now_ms(), context.config.guest_retention_days
+    return now_ms - days * DAY_MS, now_ms - max(days, INACTIVE_DAYS) * DAY_MS
+
+
 def purge_expired_guests(mailbox: MessageBox) -> None:
     """Delete guest orders that are past the configured retention period."""
-    now_ms, days = mailbox.context.env.now_ms(), mailbox.context.config.guest_retention_days
-    ended_ms, inactive_ms = now_ms - days * DAY_MS, now_ms - max(days, INACTIVE_DAYS) * DAY_MS
-    expired = mailbox.tx.orders.list_expired_guest_orders(ended_ms, inactive_ms)
+    expired = mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context))
     for thread_id in expired:
         mailbox.tx.orders.delete_price_limit(thread_id)
         mailbox.tx.orders.delete_guest_order(thread_id)

@@ -18,7 +18,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import GuestLimits
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import GuestEmailConsent
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
 
 LIMITS_KEY, BLOCKED_KEY = "guest_limits", "guest_blocked_nodes"
@@ -60,7 +60,8 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     if not order.buyer[-1] or not is_open or (order.paid_minor and order.balance_due_minor <= 0):
         return False
     own_guest = tx.orders.get(thread_id, GUEST_SIDE)
-    return own_guest is None or tx.notifications.get_email_consent(own_guest.cart_id) is not GuestEmailConsent.CONFIRMED
+    consent = EmailConsent.NONE if own_guest is None else tx.email_subscriptions.get_consent(own_guest.cart_id)
+    return consent not in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
 
 
 def is_within_limit(mailbox: MessageBox, thread_id: bytes, quantities_milli: Mapping[str, int]) -> bool:

@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations on a seller's guest limits."""
+"""Requests and results of the RPC operations on guests: a seller's limits, and erasure."""
 
 from __future__ import annotations
 
@@ -49,3 +49,16 @@ class BlockGuests(RpcRequest[GuestSettingsView], tag="guest.block"):
 
     member: str
     is_blocked: bool = True
+
+
+class ErasedGuestData(Struct):
+    """The numbers of checkouts and goal rooms from which a guest was erased."""
+
+    checkouts: int
+    rooms: int
+
+
+class EraseGuestData(RpcRequest[ErasedGuestData], tag="guest.erase"):
+    """Erase the checkouts and goal rooms for which a guest entered this email address on this site."""
+
+    email: str

@@ -5,6 +5,7 @@ Signed content is permanent, so customer data is kept in a separate, erasable pa
 
 from __future__ import annotations
 
+import json
 from contextlib import suppress
 from typing import Any
 
@@ -27,6 +28,15 @@ def reduce_thread(thread: MessageThread) -> OrderState | None:
     buyer, seller = thread.first_message.author, thread.first_message.recipients[0]
     messages = messages_module.merge_messages(thread.by_author.get(seller, ()), thread.by_author.get(buyer, ()))
     return order_reducer.reduce_order(messages) if messages else None
+
+
+def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[str, str]:
+    """Return the email address and language tag that a guest of this node entered, unvalidated, or empty strings."""
+    order, price_limit = reduce_thread(mailbox.load_thread(thread_id)), mailbox.tx.orders.get_price_limit(thread_id)
+    if order is None:
+        return "", ""
+    customer = ({} if price_limit is None else json.loads(price_limit.private)) | load_customer(mailbox, order)
+    return str(customer.get("email", "")), str((order.request or {}).get("language", ""))
 
 
 def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:

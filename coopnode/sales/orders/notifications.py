@@ -6,20 +6,17 @@ handled.
 
 from __future__ import annotations
 
-import hmac
-from base64 import urlsafe_b64decode, urlsafe_b64encode
-
-from coopnode.common.config import NodeConfig, is_email_address
-from coopnode.common.errors import NotFoundError
+from coopnode.common.config import NodeConfig
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.guests import expiry
+from coopnode.sales.guests import email_consent, expiry
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel, GuestEmailConsent
+from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE
 
 NOTIFIABLE_EVENTS = {
@@ -58,15 +55,10 @@ NOTIFIABLE_EVENTS = {
 """The counterparty's events that trigger a notification, by recipient side."""
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
-OPT_IN_EVENT = "email_opt_in"
-"""Pseudo event for the email that asks a guest to confirm their address."""
 EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
-MAX_OPT_IN_REQUESTS, OPT_IN_WINDOW_MS = 3, 24 * 3600 * 1000
-"""Rate limit for confirmation emails per address."""
-_CODE_BYTES = 16
 
 
 def queue_order_notifications(
@@ -85,7 +77,9 @@ def queue_order_notifications(
     side = get_order_side(recipient)
     notices, now_ms = mailbox.tx.notifications, mailbox.context.env.now_ms()
     counterparty_events = [event for event in order.history if event.side is not side]
-    is_opted_in = recipient == GUEST_SIDE and notices.get_email_consent(checkout_id) is GuestEmailConsent.CONFIRMED
+    is_opted_in = (
+        recipient == GUEST_SIDE and mailbox.tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.CONFIRMED
+    )
     for event in counterparty_events[processed_count:]:
         if event.reason is None and event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(
@@ -128,77 +122,31 @@ def purge_notifications(mailbox: MessageBox) -> None:
     """Delete old notifications and expired opt-in rate limit entries."""
     now_ms = mailbox.context.env.now_ms()
     mailbox.tx.notifications.delete_before(now_ms - NOTIFICATION_RETENTION_MS)
-    mailbox.tx.notifications.prune_confirmation_emails(now_ms - OPT_IN_WINDOW_MS)
+    email_consent.purge_expired(mailbox.tx, now_ms)
 
 
-# Guest email opt-in
+# Email to guests
 
 
-def request_email_opt_in(
+def request_email_consent(
     tx: Transaction, context: NodeContext, checkout_id: bytes, access_token: str, email: str
 ) -> None:
-    """Store a guest's access token for use in emails, and queue a confirmation request.
+    """Ask a guest whether they want email about a checkout, and store its access token for the links in it.
 
-    Anyone can enter any address, so requests are rate limited and nothing else is sent until the recipient confirms.
     The token is encrypted so that database access alone does not reveal it.
     """
-    if not is_email_address(email):  # must be a single address, not a list
-        return
-    now_ms, address_key = (
-        context.env.now_ms(),
-        keystore.derive_secret(context.keys, f"opt-in address {_normalize_email(email)}"),
-    )
-    can_send = tx.notifications.count_confirmation_emails(address_key, now_ms - OPT_IN_WINDOW_MS) < MAX_OPT_IN_REQUESTS
     encrypted = keystore.encrypt_secret(
         context.keys, access_token.encode(), _token_context(checkout_id), context.env.random_bytes
     )
-    tx.notifications.save_guest_token(
-        checkout_id, encrypted, GuestEmailConsent.PENDING if can_send else GuestEmailConsent.NONE
-    )
-    if can_send:
-        tx.notifications.record_confirmation_email(address_key, now_ms)
-        first = tx.orders.list_by_cart(checkout_id)[0]
-        tx.notifications.add(first.thread_id, GUEST_SIDE, OPT_IN_EVENT, now_ms, frozenset({DeliveryChannel.EMAIL}))
+    tx.notifications.save_guest_token(checkout_id, encrypted)
+    first = tx.orders.list_by_cart(checkout_id)[0]
+    email_consent.request_consent(tx, context, checkout_id, email, first.thread_id, GUEST_SIDE)
 
 
-def make_opt_in_code(context: NodeContext, checkout_id: bytes) -> str:
-    """Return the code that is emailed to a guest so that they can confirm that they want order emails."""
-    mac = bytes.fromhex(keystore.derive_secret(context.keys, f"opt-in code {_token_context(checkout_id)}"))[
-        :_CODE_BYTES
-    ]
-    return urlsafe_b64encode(checkout_id + mac).decode()
-
-
-def resolve_opt_in_code(tx: Transaction, context: NodeContext, code: str) -> str:
-    """Return the checkout's access token for a code from an opt-in email. Raises NotFoundError."""
-    access_token = get_access_token(tx, context, _verify_opt_in_code(context, code))
-    if not access_token:
-        raise NotFoundError("This confirmation link is invalid or has expired.")
-    return access_token
-
-
-def confirm_opt_in(tx: Transaction, context: NodeContext, code: str) -> str:
-    """Confirm a guest's opt-in to order emails and return the checkout's access token. Raises NotFoundError."""
-    access_token = resolve_opt_in_code(tx, context, code)
-    checkout_id = _verify_opt_in_code(context, code) or b""
-    tx.notifications.confirm_guest_email(checkout_id)
-    for row in tx.orders.list_by_cart(checkout_id):  # an order from this node's member may have waited for this
+def review_confirmed_checkout(tx: Transaction, checkout_id: bytes) -> None:
+    """Have a checkout's orders handled again. One sold by this node's member may wait for the confirmed address."""
+    for row in tx.orders.list_by_cart(checkout_id):
         tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
-    return access_token
-
-
-def _verify_opt_in_code(context: NodeContext, code: str) -> bytes | None:
-    try:
-        checkout_id = urlsafe_b64decode(code.encode("ascii"))[:-_CODE_BYTES]
-    except ValueError:
-        return None
-    return checkout_id if hmac.compare_digest(make_opt_in_code(context, checkout_id), code) else None
-
-
-def _normalize_email(email: str) -> str:
-    """Normalize an address for rate limiting: ignore case and any "+" suffix."""
-    name, _, host = email.casefold().rpartition("@")
-    return f"{name.partition('+')[0]}@{host}"
 
 
 def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes | None) -> str:

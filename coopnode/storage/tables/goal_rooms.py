@@ -226,9 +226,14 @@ class GoalRoomTable:
         row = self._db.execute("SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
         return 0 if row is None else int(row[0])
 
-    def set_thread_cursor(self, thread_id: bytes, seq: int) -> None:
+    def set_thread_cursor(self, thread_id: bytes, room_id: bytes, seq: int) -> None:
         """Record the sequence number of the last direct message in a thread that was processed for goal rooms."""
-        self._db.execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?)", (thread_id, seq))
+        self._db.execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?, ?)", (thread_id, room_id, seq))
+
+    def list_threads(self, room_id: bytes) -> list[bytes]:
+        """Return the IDs of the direct message threads that carry a room's entries."""
+        rows = self._db.execute("SELECT thread FROM room_threads WHERE room = ? ORDER BY thread", (room_id,))
+        return [row[0] for row in rows]
 
     # Guests
 
@@ -245,6 +250,25 @@ class GoalRoomTable:
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
         """Return the guests who take part in a goal room through this node."""
         rows = self._db.execute("SELECT * FROM room_guests WHERE room = ? ORDER BY seat", (room_id,))
+        return [RoomGuestRow(*row) for row in rows]
+
+    def delete_guest(self, room_id: bytes, seat: int) -> None:
+        """Delete a guest's access token and email address."""
+        self._db.execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (room_id, seat))
+
+    def list_guests_with_email(self) -> list[RoomGuestRow]:
+        """Return the guests of all rooms who have given an email address."""
+        rows = self._db.execute("SELECT * FROM room_guests WHERE email <> '' ORDER BY room, seat")
+        return [RoomGuestRow(*row) for row in rows]
+
+    def list_expired_guests(self, ended_before_ms: int, inactive_before_ms: int) -> list[RoomGuestRow]:
+        """Return the guests whose room ended or last changed before these times, except in rooms with a reminder."""
+        rows = self._db.execute(
+            "SELECT room_guests.* FROM room_guests JOIN room_seats USING (room, seat)"
+            " WHERE (changed_ms < ? AND status <> 'open' OR changed_ms < ?)"
+            " AND room NOT IN (SELECT room FROM room_reminders WHERE seat <> 0) ORDER BY room, seat",
+            (ended_before_ms, inactive_before_ms),
+        )
         return [RoomGuestRow(*row) for row in rows]
 
     def list_guest_summaries(self) -> list[RoomSummaryRow]:
@@ -316,6 +340,26 @@ class GoalRoomTable:
             "rooms",
         ):
             self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
+
+    def erase_room(self, room_id: bytes) -> None:
+        """Delete a room like `delete_room`, and leave a tombstone so that it is never stored again."""
+        self.delete_room(room_id)
+        for table in ("room_threads", "room_erasure_requests"):
+            self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
+        self._db.execute("INSERT OR IGNORE INTO erased_rooms VALUES (?)", (room_id,))
+
+    def is_erased(self, room_id: bytes) -> bool:
+        """Return whether a room was erased."""
+        return self._db.execute("SELECT 1 FROM erased_rooms WHERE room = ?", (room_id,)).fetchone() is not None
+
+    def add_erasure_request(self, room_id: bytes, member_id: bytes) -> None:
+        """Record that a member has asked for a room to be erased."""
+        self._db.execute("INSERT OR IGNORE INTO room_erasure_requests VALUES (?, ?)", (room_id, member_id))
+
+    def list_erasure_requesters(self, room_id: bytes) -> list[bytes]:
+        """Return the members who have asked for a room to be erased."""
+        rows = self._db.execute("SELECT member_id FROM room_erasure_requests WHERE room = ? ORDER BY 1", (room_id,))
+        return [row[0] for row in rows]
 
     def archive_testimonial(self, testimonial: ArchivedTestimonialRow) -> None:
         """Keep a buyer's testimonial from a goal room that is being deleted."""

@@ -9,7 +9,7 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import IntEnum, StrEnum
+from enum import StrEnum
 
 
 class DeliveryChannel(StrEnum):
@@ -21,15 +21,6 @@ class DeliveryChannel(StrEnum):
     """Posted to the operator's webhook."""
     EMAIL = "email_sent"
     """Sent by email."""
-
-
-class GuestEmailConsent(IntEnum):
-    """Whether a guest receives order emails."""
-
-    NONE = 0
-    PENDING = 1
-    """A confirmation email was sent. Nothing else is sent until the guest confirms the address."""
-    CONFIRMED = 2
 
 
 _ALL_DELIVERED_SQL = " AND ".join(f"{channel.value} = 1" for channel in DeliveryChannel)
@@ -48,7 +39,7 @@ class NotificationRow:
 
 
 class NotificationTable:
-    """Access to the `notifications`, `guest_links`, `email_confirmation_requests` and `saved_replies` tables."""
+    """Access to the `notifications`, `guest_links` and `saved_replies` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -126,23 +117,9 @@ class NotificationTable:
 
     # Guest order links
 
-    def save_guest_token(self, cart_id: bytes, encrypted_token: bytes, consent: GuestEmailConsent) -> None:
+    def save_guest_token(self, cart_id: bytes, encrypted_token: bytes) -> None:
         """Store a guest's encrypted access token, for the order link in emails."""
-        self._db.execute(
-            "INSERT OR REPLACE INTO guest_links (cart_id, ciphertext, email_status) VALUES (?, ?, ?)",
-            (cart_id, encrypted_token, consent),
-        )
-
-    def get_email_consent(self, cart_id: bytes | None) -> GuestEmailConsent:
-        """Return whether the guest with this cart receives emails."""
-        row = self._db.execute("SELECT email_status FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
-        return GuestEmailConsent.NONE if row is None else GuestEmailConsent(row[0])
-
-    def confirm_guest_email(self, cart_id: bytes) -> None:
-        """Record that a guest has confirmed their email address."""
-        self._db.execute(
-            "UPDATE guest_links SET email_status = ? WHERE cart_id = ?", (GuestEmailConsent.CONFIRMED, cart_id)
-        )
+        self._db.execute("INSERT OR REPLACE INTO guest_links VALUES (?, ?)", (cart_id, encrypted_token))
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
         """Return the encrypted access token for a guest's order link, or None."""
@@ -150,31 +127,12 @@ class NotificationTable:
         return None if row is None else bytes(row[0])
 
     def delete_orphaned_tokens(self) -> None:
-        """Delete the access tokens whose orders no longer exist."""
+        """Delete the access tokens and email subscriptions of checkouts whose orders no longer exist."""
+        is_orphaned = "cart_id NOT IN (SELECT cart_id FROM orders WHERE cart_id IS NOT NULL)"
         self._db.execute(
-            "DELETE FROM guest_links WHERE cart_id NOT IN (SELECT cart_id FROM orders WHERE cart_id IS NOT NULL)"
+            f"DELETE FROM email_subscriptions WHERE id IN (SELECT cart_id FROM guest_links WHERE {is_orphaned})"
         )
-
-    # Rate limit for confirmation emails
-
-    def count_confirmation_emails(self, address_key: str, since_ms: int) -> int:
-        """Return how many address confirmation emails were sent since *since_ms* to the address with this key."""
-        condition = "recipient = ? AND at_ms >= ?"
-        return int(
-            self._db.execute(
-                f"SELECT count(*) FROM email_confirmation_requests WHERE {condition}", (address_key, since_ms)
-            ).fetchone()[0]
-        )
-
-    def prune_confirmation_emails(self, before_ms: int) -> None:
-        """Delete the log of address confirmation emails sent to guests before *before_ms*."""
-        self._db.execute("DELETE FROM email_confirmation_requests WHERE at_ms < ?", (before_ms,))
-
-    def record_confirmation_email(self, address_key: str, at_ms: int) -> None:
-        """Record that an email was sent asking a guest to confirm their address."""
-        self._db.execute(
-            "INSERT OR REPLACE INTO email_confirmation_requests (recipient, at_ms) VALUES (?, ?)", (address_key, at_ms)
-        )
+        self._db.execute(f"DELETE FROM guest_links WHERE {is_orphaned}")
 
     # Saved replies
 

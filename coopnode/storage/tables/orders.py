@@ -357,6 +357,11 @@ class OrderTable:
         ).fetchone()
         return int(row[0])
 
+    def list_guest_checkout_ids(self) -> list[bytes]:
+        """Return the IDs of the guest checkouts whose data has not been erased."""
+        sql = "SELECT DISTINCT cart_id FROM orders WHERE side = 'guest' AND cart_id IS NOT NULL ORDER BY cart_id"
+        return [row[0] for row in self._db.execute(sql)]
+
     def revoke_guest_access(self, thread_id: bytes) -> None:
         """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
         self._db.execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))

@@ -6,7 +6,6 @@ Every admin route is registered through `page_route` or `form_route`, which appl
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from urllib.parse import urlencode
 
 from aiohttp import web
 
@@ -17,6 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions, csrf
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 
 Form = Mapping[str, str]
@@ -113,15 +113,11 @@ class AdminAuth:
         return response
 
 
-def see_other(path: str, **query: str) -> web.Response:
-    """Return a 303 redirect, so reloading the next page does not resubmit the form."""
-    return web.Response(status=303, headers={"Location": f"{path}?{urlencode(query)}" if query else path})
-
-
 def get_flash_message(key: str) -> str:
     """Return the flash message for a key from the URL. Text from the URL itself is never shown."""
     _ = i18n._
     return {
+        "guest_erased": _("The guest's data has been deleted."),
         "saved": _("Saved. The change is now visible to buyers."),
         "discount_saved": _("Saved. The discount is visible to members only."),
         "journal_entry_recorded": _("Entry recorded. It is visible to all members."),

@@ -17,7 +17,8 @@ from coopnode.protocol.catalog.discounts import CRITERION, MEMBERS
 from coopnode.protocol.governance import parameters
 from coopnode.sales.discounts.rpc_schemas import DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/discounts"
 FIELDS = (

@@ -14,7 +14,8 @@ from coopnode.common.i18n import _, translate_message
 from coopnode.inventory.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedLog, ListFeeds, PauseFeed, RemoveFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 FEEDS_PATH = "/admin/feeds"
 RUNS_SHOWN = 30

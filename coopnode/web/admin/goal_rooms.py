@@ -18,6 +18,7 @@ from coopnode.goal_rooms import guests as room_guests
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms.rpc_schemas import (
     CreateRoom,
+    EraseRoomGuest,
     GetCalendarUrl,
     GuestLink,
     HostedGuest,
@@ -28,7 +29,8 @@ from coopnode.goal_rooms.rpc_schemas import (
     ResetGuestLink,
 )
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import goal_room_forms
 
 PATH = "/admin/rooms"
@@ -134,8 +136,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 else render_room(request, {}, translate_message(error), 400)
             )
         if from_list:
-            return web.Response(status=303, headers={"Location": f"{PATH}?link={room}-{result.seat}#link"})
+            return see_other(f"{PATH}?link={room}-{result.seat}#link")
         return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result.seat)
+
+    async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
+        """Erase the guest named in `guest`."""
+        try:
+            await node.execute(EraseRoomGuest(request.match_info["room"], form.get("guest", "")))
+        except NodeError as error:
+            return await render_list(request, {}, translate_message(error), 400)
+        return see_other(PATH, done="guest_erased")
 
     async def export_room(request: web.Request) -> web.StreamResponse:
         """Download a goal room's entire contents as Markdown."""
@@ -149,7 +159,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def reset_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
         """Replace the member's private calendar URL, invalidating the old one."""
         await node.execute(GetCalendarUrl(reset=True))
-        return web.Response(status=303, headers={"Location": f"{PATH}#calendar"})
+        return see_other(f"{PATH}#calendar")
 
     async def remove_room(request: web.Request, _: Form) -> web.StreamResponse:
         """Delete a goal room that was closed or that the member has left."""
@@ -168,4 +178,5 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/{{room}}", post_action)
     yield admin.form_route(f"{PATH}/{{room}}/invite", invite)
     yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link)
+    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest)
     yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room)

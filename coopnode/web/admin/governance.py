@@ -39,9 +39,10 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.statements import SECOND, decode_statement
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.procedure import list_other_voters
 from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
+from coopnode.web.middleware.redirects import see_other
 
 ABSTAIN = "abstain"
 COMMON_FIELDS = ("title", "text", "voting_period", "opens", "closes", "time_zone", "ballots", "hidden", "review")

@@ -22,7 +22,8 @@ from coopnode.sales.group_buys.rpc_schemas import (
     ListGroupBuys,
 )
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/group-buys"
 FIELDS = (

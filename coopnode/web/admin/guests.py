@@ -1,4 +1,4 @@
-"""Admin page for the limits on guest orders."""
+"""Admin page for the limits on guest orders, and for erasing a guest's data."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
-from coopnode.sales.guests.rpc_schemas import BlockGuests, GetGuestSettings, SetGuestLimits
+from coopnode.sales.guests.rpc_schemas import BlockGuests, EraseGuestData, GetGuestSettings, SetGuestLimits
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/guests"
 
@@ -31,6 +32,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(_: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "form": {name: form.get(name, str(value)) for name, value in asdict(settings.limits).items()},
+                "guest_email": form.get("email", ""),
                 "blocked": settings.blocked,
                 "members": catalog.list_members(),
                 "error_message": error_message,
@@ -55,6 +57,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, {}, translate_message(error))
         return see_other(PATH, done="saved")
 
+    async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
+        """Erase the data of the guest with the address `email`."""
+        try:
+            await admin.node.execute(EraseGuestData(form.get("email", "")))
+        except NodeError as error:
+            return await render(request, form, translate_message(error))
+        return see_other(PATH, done="guest_erased")
+
+    yield admin.form_route(f"{PATH}/erase", erase_guest)
     yield admin.page_route(PATH, show_guest_settings)
     yield admin.form_route(PATH, save_limits)
     yield admin.form_route(f"{PATH}/block", block_guests)

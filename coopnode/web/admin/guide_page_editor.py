@@ -11,7 +11,8 @@ from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
 from coopnode.governance.content_rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/guides"
 TEXT_FIELDS = ("title", "text", "name", "language", "note")

@@ -22,8 +22,9 @@ from coopnode.sales.storefronts.rpc_schemas import (
     SetStorefront,
 )
 from coopnode.storage.image_store import MB, ImageStore
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.redirects import see_other
 
 LISTING_FORM_PATH = "/admin/stock/product"
 _CHUNK_BYTES, _MAX_FIELD_BYTES = 256 * 1024, 400

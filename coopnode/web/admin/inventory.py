@@ -31,8 +31,9 @@ from coopnode.inventory.rpc_schemas import (
 )
 from coopnode.storage import Transaction
 from coopnode.web.admin import inventory_export
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.api import catalog
+from coopnode.web.middleware.redirects import see_other
 
 LISTINGS_PER_PAGE = 50
 INVENTORY_PATH = "/admin/stock"

@@ -25,7 +25,8 @@ from coopnode.sales.invoices.rpc_schemas import (
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shop import invoices
 
 PATH = "/admin/invoice-settings"

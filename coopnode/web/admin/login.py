@@ -16,8 +16,10 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import admin_sessions, csrf
+from coopnode.web.middleware.rate_limit import get_client_key
+from coopnode.web.middleware.redirects import see_other
 
 ADMIN_HOME = "/admin"
 
@@ -70,12 +72,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     403,
                 )
             return redirect_with_session(request, token, next_path)
-        throttle.check(env.now_ms())
-        # Count the attempt first, or concurrent attempts would bypass the throttle.
-        throttle.record_attempt(env.now_ms(), success=False)
+        throttle.begin_attempt(get_client_key(request), env.now_ms())
         if not await node.read(admin_sessions.verify_passphrase, str(form.get("passphrase", ""))):
             return await render_login(request, "", _("Incorrect passphrase."), 403)
-        throttle.record_attempt(env.now_ms(), success=True)
+        throttle.record_success(get_client_key(request))
         return redirect_with_session(
             request, await node.write(admin_sessions.create_session, env, user_agent), next_path
         )

@@ -33,8 +33,9 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.web.admin import order_forms
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.api import catalog
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/orders"
 ORDERS_PER_PAGE = 30

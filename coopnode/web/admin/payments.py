@@ -16,7 +16,8 @@ from coopnode.sales.payments.rpc_schemas import (
     PaymentMethodSettings,
     RemovePaymentMethod,
 )
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/payments"
 TEXT_FIELDS = ("kind", "name", "iban", "bic", "account_holder", "url", "text", "currency")

@@ -27,8 +27,9 @@ from coopnode.governance.rpc_schemas import GetProposal, ProposalView
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance.effects import TELLERS_OFFICE
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, get_flash_message, see_other
+from coopnode.web.admin.auth import AdminAuth, Form, get_flash_message
 from coopnode.web.admin.proposal_forms import parse_seats, split_lines
+from coopnode.web.middleware.redirects import see_other
 
 PROPOSAL_PATH = "/admin/votes/{id:[0-9a-f]+}"
 

@@ -17,7 +17,8 @@ from coopnode.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, P
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 TEXT_FIELDS = ("name", "text", "address", "country", "phone", "email", "url", "opening_hours")
 DEGREE_E7 = 10_000_000

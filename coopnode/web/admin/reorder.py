@@ -11,8 +11,9 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.inventory.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 from coopnode.shopping.models import ShoppingList
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.inventory import parse_stock_quantity
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.services.shopping import ShoppingService
 
 PATH = "/admin/reorder"

@@ -18,7 +18,8 @@ from coopnode.goal_rooms import rfq_responses
 from coopnode.goal_rooms.rpc_schemas import AcceptRfqResponses, ListRfqResponses, RespondToRfq, SendPrivateRfq
 from coopnode.shopping.rpc_schemas import AddRfq, RemoveRfq
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 _ = i18n._
 PATH = "/admin/rfqs"

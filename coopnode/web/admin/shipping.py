@@ -15,7 +15,8 @@ from coopnode.sales.shipping.rpc_schemas import (
     SetShippingMethod,
     ShippingTermsView,
 )
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/shipping"
 FIELDS = (

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.shopping.rpc_schemas import ListShoppingLists, RemoveShoppingList, SaveShoppingList
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/shopping-lists"
 

@@ -37,7 +37,8 @@ from coopnode.sales.storefronts.rpc_schemas import (
     SetStorefront,
 )
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/storefronts"
 ADD_ITEM_PATH = f"{PATH}/items"

@@ -15,7 +15,8 @@ from coopnode.node.liveness import report as liveness
 from coopnode.node.succession import handover, operations
 from coopnode.node.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shutdown import SHUTDOWN_KEY
 
 PATH = "/admin/successor"

@@ -9,7 +9,8 @@ from aiohttp import web
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/taxes"
 FIELDS = ("destination", "percent", "postcode", "tax_class")

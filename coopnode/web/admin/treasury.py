@@ -24,7 +24,8 @@ from coopnode.treasury.rpc_schemas import (
     RequestProof,
     SetNodeCost,
 )
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/treasury"
 _FILE_EXTENSIONS = {JournalFormat.CSV: "csv", JournalFormat.HLEDGER: "journal", JournalFormat.BEANCOUNT: "beancount"}

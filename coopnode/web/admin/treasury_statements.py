@@ -11,7 +11,8 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.treasury.rpc_schemas import ExportStatements, GetStatement, MarkStatementPaid
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/treasury/statement"
 CSV = "csv"

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-from dataclasses import dataclass
+from collections import OrderedDict
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.storage import Transaction
 from coopnode.storage.tables.sessions import SessionRow
+from coopnode.web.middleware.rate_limit import MAX_TRACKED_CLIENTS
 
 MINUTE_MS = 60_000
 DAY_MS = 86_400_000
@@ -130,32 +131,36 @@ def _derive_key(passphrase: str, salt: bytes) -> bytes:
     return hashlib.scrypt(passphrase.encode(), salt=salt, n=2**15, r=8, p=1, maxmem=2**26, dklen=32)
 
 
-@dataclass(slots=True)
 class LoginThrottle:
-    """Exponential backoff for failed passphrase attempts.
+    """Exponential backoff for wrong passphrases, per client, so that a guesser cannot lock out the owner.
 
-    It is global because an attacker may have many addresses. Login links are not affected.
+    A guesser with many addresses is bounded by the cost of scrypt and the minimum length. Links are not affected.
     """
 
-    failures: int = 0
-    locked_until_ms: int = 0
+    def __init__(self) -> None:
+        self._failures: OrderedDict[str | None, tuple[int, int]] = OrderedDict()
+        """Client key -> (consecutive failures, locked until this time in ms)."""
 
-    def check(self, now_ms: int) -> None:
-        """Raise NodeError while login is locked after too many wrong passphrases."""
-        if now_ms < self.locked_until_ms:
-            minutes = -(-(self.locked_until_ms - now_ms) // MINUTE_MS)
+    def begin_attempt(self, client: str | None, now_ms: int) -> None:
+        """Count an attempt as failed in advance, so that concurrent ones count too. Raises NodeError while locked."""
+        count, locked_until_ms = self._failures.get(client, (0, 0))
+        if now_ms < locked_until_ms:
             raise NodeError(
                 "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
-                minutes=minutes,
+                minutes=-(-(locked_until_ms - now_ms) // MINUTE_MS),
                 status=429,
                 code="too_many_attempts",
             )
+        excess = count + 1 - MAX_FREE_ATTEMPTS
+        lockout_ms = 0 if excess < 0 else min(MAX_LOCKOUT_MS, MINUTE_MS << min(excess, 10))
+        self._failures[client] = count + 1, now_ms + lockout_ms
+        self._failures.move_to_end(client)
+        if len(self._failures) > MAX_TRACKED_CLIENTS:
+            self._failures.popitem(last=False)
 
-    def record_attempt(self, now_ms: int, *, success: bool) -> None:
-        """Record whether a passphrase login attempt succeeded."""
-        self.failures = 0 if success else self.failures + 1
-        excess = self.failures - MAX_FREE_ATTEMPTS
-        self.locked_until_ms = 0 if excess < 0 else now_ms + min(MAX_LOCKOUT_MS, MINUTE_MS * 2 ** min(excess, 10))
+    def record_success(self, client: str | None) -> None:
+        """Forget a client's failures."""
+        self._failures.pop(client, None)
 
 
 def _hash_token(token: str) -> bytes:

@@ -30,7 +30,8 @@ from coopnode.node.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, pars
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin.tenant_export import CLOSE_COMMAND, HOST_COMMAND_HEADER
 from coopnode.web.middleware import admin_sessions, csrf
-from coopnode.web.middleware.rate_limit import get_client_address
+from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.templates import LANGUAGE_COOKIE, get_cart_cookie_name
 from coopnode.web.workers.proxy_to_node import (
@@ -125,7 +126,7 @@ class TenantProxy:
 
         if command == CLOSE_COMMAND:
             await supervisor.mark_moved(tenant.name)
-            return web.Response(status=303, headers={hdrs.LOCATION: f"{prefix}/"})
+            return see_other(f"{prefix}/")
         async with supervisor.export_tenant(
             tenant.name, archive_encryption.parse_code(command.partition(" ")[2])
         ) as file:
@@ -139,18 +140,15 @@ class TenantProxy:
             return templates.render_locked_page(prefix, "")
         csrf.check_origin(request, self._node.context.config.public_url)
         now_ms, throttle = self._node.context.env.monotonic_ms(), self._unlock_throttles[name]
-        throttle.check(now_ms)
-        throttle.record_attempt(
-            now_ms, success=False
-        )  # count the attempt first, or concurrent attempts would bypass the throttle
+        throttle.begin_attempt(get_client_key(request), now_ms)
         try:
             await supervisor.start_tenant(name, str((await request.post()).get("passphrase", "")))
         except keystore.WrongPassphraseError:
             return templates.render_locked_page(prefix, _("Incorrect passphrase."))
-        throttle.record_attempt(now_ms, success=True)
+        throttle.record_success(get_client_key(request))
         with suppress(NodeError):
             await supervisor.wait_for_tenant(name)
-        return web.Response(status=303, headers={hdrs.LOCATION: f"{prefix}/login"})
+        return see_other(f"{prefix}/login")
 
 
 class _TenantDiskQuota:

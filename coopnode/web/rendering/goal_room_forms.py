@@ -37,6 +37,7 @@ from coopnode.protocol.limits import MAX_METRICS
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.redirects import see_other
 
 Form = Mapping[str, str]
 ItemT = TypeVar("ItemT", bound=RoomItemView)
@@ -161,7 +162,7 @@ def perform_form_action(
         return testimonial_operations.publish_testimonial(tx, context, PublishTestimonial(key))
     if action == "set_email" and seat != MEMBER_SEAT:
         guest = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(room)) if row.seat == seat)
-        guests.set_guest_email(tx, guest, form.get("email", ""))
+        guests.set_guest_email(tx, context, guest, form.get("email", ""))
         return None, PostCommit()
     return room_operations.perform_room_action(
         tx, context, PerformRoomAction(room, action, parse_action_fields(form), seat)
@@ -278,12 +279,12 @@ def redirect_after_invitation(base_path: str, invitation: RoomInvitation) -> web
     """After a goal room invitation, redirect to the page with the guest's private link, or to the participant list."""
     if invitation.access_token:
         return redirect_to_private_link(base_path, invitation.seat)
-    return web.Response(status=303, headers={"Location": f"{base_path}#participants"})
+    return see_other(f"{base_path}#participants")
 
 
 def redirect_to_private_link(base_path: str, seat: int) -> web.Response:
     """Redirect to the page that shows a goal room guest's private link, so a reload does not repeat the invitation."""
-    return web.Response(status=303, headers={"Location": f"{base_path}?link={seat}#link"})
+    return see_other(f"{base_path}?link={seat}#link")
 
 
 def download_response(text: str, name: str, media_type: str) -> web.Response:
@@ -301,4 +302,4 @@ def export_response(tx: Transaction, context: NodeContext, room: str, seat: int 
 def redirect_to_result(base_path: str, form: Form) -> web.Response:
     """After a goal room action, redirect to the affected item or its section of the page."""
     anchor = form.get("key") or SECTION_BY_ACTION.get(form.get("action", ""), "main")
-    return web.Response(status=303, headers={"Location": f"{base_path}#{quote(anchor)}"})
+    return see_other(f"{base_path}#{quote(anchor)}")

@@ -1,8 +1,7 @@
 """Checkout service for the web pages and API: cart estimates, order placement and guest limits.
 
-Guests are anonymous, and each order reserves stock and creates work for a seller. Checkouts are therefore limited per
-client and, by a setting, per node. Goal rooms opened by guests count toward the same limits; actions in a room are
-limited per guest.
+Guests are anonymous, and each order or goal room creates work for a seller. Both are therefore limited by a
+`GuestQuota`; actions in a room are limited per guest.
 """
 
 from __future__ import annotations
@@ -34,15 +33,11 @@ from coopnode.sales.schemas import (
 from coopnode.sales.shipping import consolidation
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import RoomGuestRow
-from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
+from coopnode.web.middleware.rate_limit import ClientRateLimiter
+from coopnode.web.services.guest_quota import GuestQuota
 
-MAX_CHECKOUTS_PER_HOUR = 10
-"""Limit per client."""
 MAX_ROOM_ACTIONS_PER_MINUTE = 30
 """Limit per guest. This node signs each action and sends it to all participants."""
-HOUR_MS = 3_600_000
-_MINUTES_PER_HOUR = 60
-"""Slowing the limiter's clock by this factor turns its per-minute limit into a per-hour limit."""
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
 """How long checkout waits for sellers to respond. Most do within a second."""
 AWAITING_SELLER = (OrderStatus.REQUESTED, OrderStatus.ORDERED)
@@ -55,7 +50,18 @@ class CheckoutService:
     def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
         self._node = node
         self._cache = cache
-        self._checkout_limiter = ClientRateLimiter(MAX_CHECKOUTS_PER_HOUR)
+        self._checkout_quota = GuestQuota(
+            node,
+            lambda tx, since_ms: tx.orders.count_guest_checkouts(since_ms),
+            Message("This site does not accept guest orders. Try another member's site."),
+            Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept."),
+        )
+        self._room_quota = GuestQuota(
+            node,
+            lambda tx, since_ms: tx.goal_rooms.count_guest_rooms(since_ms),
+            Message("Guests cannot open goal rooms on this site. Try another member's site."),
+            Message("Too many requests in the last hour. Try again later."),
+        )
         self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
 
     @property
@@ -107,7 +113,7 @@ class CheckoutService:
             lambda tx: bool(tx.orders.list_by_cart(checkout.hash_access_token(access_token)))
         )
         if not already_placed and seat == buyer_automation.GUEST_SEAT:
-            await self._check_checkout_limit(request)
+            await self._checkout_quota.acquire(request)
 
         def place(tx: Transaction) -> tuple[bool, PostCommit]:
             return checkout.check_out(tx, node.context, access_token, seller_orders, customer, destination, seat=seat)
@@ -116,44 +122,14 @@ class CheckoutService:
             await _wait_while(node, lambda tx: _is_response_expected(tx, access_token))
 
     async def check_room_limit(self, request: web.Request) -> None:
-        """Count a guest's new goal room or invitation against the hourly checkout limits. Raises NodeError."""
-        await self._check_guest_limits(
-            request,
-            Message("Guests cannot open goal rooms on this site. Try another member's site."),
-            Message("Too many requests in the last hour. Try again later."),
-        )
+        """Count a guest's new goal room or invitation against the hourly quota. Raises NodeError."""
+        await self._room_quota.acquire(request)
 
     def check_action_limit(self, guest: RoomGuestRow) -> None:
         """Count a guest's goal room action. Raises NodeError if the guest has exceeded the per-minute limit."""
         now_ms = self._node.context.env.monotonic_ms()
         if self._action_limiter.acquire(f"{guest.room_id.hex()} {guest.seat}", now_ms).wait_ms:
             raise NodeError("Too many actions. Wait a minute and try again.", status=429, code="slow")
-
-    async def _is_within_limits(self, request: web.Request) -> bool:
-        node = self._node
-        since_ms = node.context.env.now_ms() - HOUR_MS
-        recent_count = await node.read(
-            lambda tx: tx.orders.count_guest_checkouts(since_ms) + tx.goal_rooms.count_guest_rooms(since_ms)
-        )
-        client, now_ms = get_client_key(request), node.context.env.monotonic_ms() // _MINUTES_PER_HOUR
-        return recent_count < node.context.config.guest_checkouts_per_hour and not (
-            client and self._checkout_limiter.acquire(client, now_ms).wait_ms
-        )
-
-    async def _check_checkout_limit(self, request: web.Request) -> None:
-        await self._check_guest_limits(
-            request,
-            Message("This site does not accept guest orders. Try another member's site."),
-            Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept."),
-        )
-
-    async def _check_guest_limits(
-        self, request: web.Request, disabled_message: Message, limit_message: Message
-    ) -> None:
-        if not self.accepts_guests:
-            raise NodeError(disabled_message, status=404, code="no_guests")
-        if not await self._is_within_limits(request):
-            raise NodeError(limit_message, status=429, code="too_many_orders")
 
 
 async def wait_for_payment_links(node: NodeRuntime, access_token: str) -> None:

@@ -45,8 +45,9 @@ from coopnode.sales.schemas import (
     StorefrontRefInput,
 )
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, see_other
+from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, render_page
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order, wait_for_payment_links
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers, resolve_location

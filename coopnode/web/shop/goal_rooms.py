@@ -17,16 +17,18 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import guest_links
+from coopnode.goal_rooms import guest_links, guests
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms.rpc_schemas import MarkRoomSeen
 from coopnode.goal_rooms.schemas import OpenRoomRequest
 from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
 from coopnode.storage.tables.goal_rooms import RoomGuestRow
-from coopnode.web.admin.auth import AdminAuth, Form, read_form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form, read_form
 from coopnode.web.api.catalog import get_site_url
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import goal_room_forms
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.checkout import CheckoutService
@@ -96,6 +98,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         request: web.Request, guest: RoomGuestRow, form: Form, error_message: str, status: int = 200
     ) -> web.Response:
         room_path, room, link_seat = _get_room_path(request), guest.room_id.hex(), request.query.get("link", "")
+        subscription_id = guest_links.get_subscription_id(guest.room_id, guest.seat)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values = goal_room_forms.build_room_context(
@@ -107,6 +110,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 "done": "",
                 "qr_code": qr_code,
                 "email": guest.email,
+                "email_consent": tx.email_subscriptions.get_consent(subscription_id).name,
+                "retention_days": node.context.config.guest_retention_days,
+                "inactive_days": max(node.context.config.guest_retention_days, guest_retention.INACTIVE_DAYS),
                 "can_send_email": can_send_email(node),
             }
 
@@ -156,6 +162,12 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         guest = await require_guest(request)
         return await node.read(goal_room_forms.export_response, node.context, guest.room_id.hex(), guest.seat)
 
+    async def erase_guest(request: web.Request) -> web.Response:
+        """Erase the guest's data."""
+        csrf.check_origin(request, node.context.config.public_url)
+        await node.run_action(lambda tx: guests.erase_by_token(tx, node.context, request.match_info["token"]))
+        return mark_no_store(see_other("/cart/erased"))
+
     async def require_guest(request: web.Request) -> RoomGuestRow:
         """Return the goal room guest that the private link belongs to. Raises NotFoundError."""
         return await node.read(guest_links.require_guest_by_token, request.match_info["token"])
@@ -165,6 +177,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
     yield web.get(f"{PATH}/{{token}}", show_room)
     yield web.post(f"{PATH}/{{token}}", post_action)
     yield web.post(f"{PATH}/{{token}}/invite", invite)
+    yield web.post(f"{PATH}/{{token}}/erase", erase_guest)
     yield web.get(f"{PATH}/{{token}}/export", export_room)
 
 

@@ -16,7 +16,7 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _, translate_message
+from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
@@ -27,14 +27,14 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import descriptions as order_descriptions
-from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import order_file
 from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import GuestEmailConsent
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.web.admin.auth import AdminAuth, see_other
+from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.checkout import AWAITING_SELLER
 from coopnode.web.shop import invoices
@@ -92,8 +92,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
                 else None,
                 "retention_days": node.context.config.guest_retention_days,
-                "is_email_unconfirmed": tx.notifications.get_email_consent(checkout.hash_access_token(access_token))
-                is GuestEmailConsent.PENDING,
+                "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout.hash_access_token(access_token))
+                is EmailConsent.PENDING,
                 "error_message": error_message,
             }
 
@@ -162,8 +162,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         """Erase a guest's personal data."""
         csrf.check_origin(request, node.context.config.public_url)
         access_token = request.match_info["access_token"]
-        message = _("Please delete my name and address as soon as the law allows.")
-        await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token, message))
+        await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token))
         return mark_no_store(see_other("/cart/erased"))
 
     async def show_erased(request: web.Request) -> web.Response:
@@ -171,26 +170,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return mark_no_store(
             await render_page(node, catalog_cache, request, "shop/data_erased.html", lambda *_unused: {})
         )
-
-    async def show_opt_in(request: web.Request) -> web.Response:
-        """Show the opt-in form for order emails. Confirming requires a POST because mail scanners follow links."""
-        code = request.match_info["code"]
-        await node.read(order_notifications.resolve_opt_in_code, node.context, code)
-        return mark_no_store(
-            await render_page(
-                node,
-                catalog_cache,
-                request,
-                "shop/order_emails.html",
-                lambda *_unused: {"page_path": f"/order/subscribe/{code}"},
-            )
-        )
-
-    async def confirm_opt_in(request: web.Request) -> web.Response:
-        """Enable order emails and redirect to the order."""
-        csrf.check_origin(request, node.context.config.public_url)
-        access_token = await node.write(order_notifications.confirm_opt_in, node.context, request.match_info["code"])
-        return mark_no_store(see_other(f"/order/{access_token}"))
 
     async def download_order_record(request: web.Request) -> web.Response:
         """Download an order's signed record, which can be verified on its own."""
@@ -275,8 +254,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.post("/order/{access_token}", post_order_event)
     yield web.post("/order/{access_token}/erase", erase_customer_data)
     yield web.get("/order/{access_token}/{order}/file", download_order_record)
-    yield web.get("/order/subscribe/{code}", show_opt_in)
-    yield web.post("/order/subscribe/{code}", confirm_opt_in)
     yield web.get("/order/{access_token}/{order}/{kind:order|confirmation}", show_document)
     yield web.get("/order/{access_token}/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document)
     yield web.get("/cart/erased", show_erased)

@@ -11,10 +11,22 @@ from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin import routes
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import LANGUAGE_COOKIE, read_static_file
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
-from coopnode.web.shop import cart, catalog, goal_rooms, governance, guide_pages, members, orders, storefronts, trips
+from coopnode.web.shop import (
+    cart,
+    catalog,
+    email_links,
+    goal_rooms,
+    governance,
+    guide_pages,
+    members,
+    orders,
+    storefronts,
+    trips,
+)
 from coopnode.web.shop import shopping as shopping_pages
 
 STATIC_FILES = {
@@ -37,6 +49,7 @@ def create_routes(
     yield from cart.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)
+    yield from email_links.create_routes(node, cache)
     yield from members.create_routes(node, cache)
     yield from storefronts.create_routes(node, cache)
     yield from governance.create_routes(node, cache)
@@ -52,11 +65,7 @@ async def set_language(request: web.Request) -> web.Response:
     language = request.match_info["language"]
     if language not in i18n.LANGUAGES:
         raise NotFoundError("This language is not available.")
-    next_path = request.query.get("to", "/")
-    # Prevent open redirects: "//" and "/\" start a URL on another host.
-    if not next_path.startswith("/") or next_path[1:2] in ("/", "\\"):
-        next_path = "/"
-    response = web.Response(status=303, headers={"Location": next_path})
+    response = see_other(request.query.get("to", "/"))
     response.set_cookie(LANGUAGE_COOKIE, language, max_age=YEAR_S, httponly=True, samesite="Lax")
     return response
 

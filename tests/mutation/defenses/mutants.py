@@ -893,8 +893,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/sales/orders/test_guest_limits.py::test_guests_cannot_drain_the_stock",
         ),
         (
-            "return own_guest is None or",
-            "return own_guest is not None and",
+            "EmailConsent.NONE if own_guest is None",
+            "EmailConsent.CONFIRMED if own_guest is None",
             "unit/sales/orders/test_guest_limits.py::test_only_confirmation_on_the_sellers_own_site_lifts_the_limit",
         ),
         (

@@ -80,8 +80,8 @@ def test_guest_email_can_be_set_only_once(room_env: RoomEnvironment) -> None:
     link = open_guest_room(room_env)["access_token"]
 
     def set_email(email: str) -> Any:
-        def run(tx: Any, _context: Any) -> Any:
-            guests.set_guest_email(tx, guest_links.require_guest_by_token(tx, link), email)
+        def run(tx: Any, context: Any) -> Any:
+            guests.set_guest_email(tx, context, guest_links.require_guest_by_token(tx, link), email)
             return guest_links.require_guest_by_token(tx, link), PostCommit()
 
         return room_env.net.run_operation("bakery", run)

@@ -57,7 +57,7 @@ def send_entries(room_env: RoomEnvironment, name: str, to: str, room: str, *entr
     def send(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
         mailbox = MessageBox(tx, context)
         thread_id = room_handlers.derive_thread_id(room_id, context.member_id, member_id, context.env.now_ms())
-        tx.goal_rooms.set_thread_cursor(thread_id, MAX_INT64)  # Keep the sender from processing its own message.
+        tx.goal_rooms.set_thread_cursor(thread_id, room_id, MAX_INT64)  # Skip the sender's own handler.
         mailbox.send(
             entry.ROOM_ENTRY_KIND,
             {"room": room_id, "entries": rows},

@@ -17,6 +17,8 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.email_consent import EmailSubscription
 from coopnode.sales.guests.rpc_schemas import BlockGuests, SetGuestLimits
 from coopnode.sales.orders import notifications, reservations, seller_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
@@ -111,9 +113,11 @@ def test_only_confirmation_on_the_sellers_own_site_lifts_the_limit(env: OrderEnv
         context.config = replace(context.config, smtp_server="mail.example.org")
         order = order_as_guest(env, 10, host=host, token="token")
 
-        def confirm(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
-            code = notifications.make_opt_in_code(context, checkout.hash_access_token("token"))
-            return notifications.confirm_opt_in(tx, context, code), PostCommit()
+        def confirm(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+            checkout_id = checkout.hash_access_token("token")
+            email_consent.confirm_subscription(tx, EmailSubscription(checkout_id, ""))
+            notifications.review_confirmed_checkout(tx, checkout_id)
+            return None, PostCommit()
 
         env.post.execute(host, confirm)
         pass_days(env, 0)

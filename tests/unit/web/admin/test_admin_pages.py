@@ -227,11 +227,13 @@ async def test_passphrase_guessing_is_throttled(
 ) -> None:
     await node.node.write(admin_sessions.set_passphrase, node.node.context.env, PASSPHRASE)
     if not defended:
-        monkeypatch.setattr(admin_sessions.LoginThrottle, "check", lambda *_: None)
+        monkeypatch.setattr(admin_sessions.LoginThrottle, "begin_attempt", lambda *_: None)
     for _ in range(admin_sessions.MAX_FREE_ATTEMPTS):
         assert "Incorrect passphrase." in parse_page(await submit_login(node, passphrase="guess"), 403).text
     response = await submit_login(node, passphrase=PASSPHRASE)
     assert response.status == (429 if defended else 303)
+    owner = {"X-Forwarded-For": "192.0.2.7"}
+    assert session_token(await node.request("POST", "/login", data={"passphrase": PASSPHRASE}, headers=owner), node)
     assert session_token(await submit_login(node, token=await new_login_token(node)), node)  # a login link still works
     coop.clock.ahead_ms += 2 * admin_sessions.MINUTE_MS
     assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)

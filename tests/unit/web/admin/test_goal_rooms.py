@@ -250,6 +250,20 @@ async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) 
     assert (await bakery.get("/goal")).headers["Location"] == ROOMS
 
 
+async def test_guest_and_operator_erase_rooms(node: RunningNode, bakery: AdminSession) -> None:
+    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    form = {"goal": "Warm", "name": "Gil", "invite": solar}
+    first, second = [(await guest.post("/goal", form)).headers["Location"] for _ in range(2)]
+    assert f"{first}/erase" in (await guest.page(first)).attribute_values("form", "action")
+    assert (await guest.post(f"{first}/erase", {})).headers["Location"] == "/cart/erased"
+    assert [(await guest.get(path)).status for path in (first, second)] == [404, 200]
+    actions = parse_page(await bakery.get(ROOMS)).attribute_values("form", "action")
+    (action,) = (path for path in actions if path.endswith("/erase-guest"))
+    response = await bakery.post_form(action, guest="Gil")
+    assert "data has been deleted" in parse_page(await bakery.get(response.headers["Location"])).text
+    assert (await guest.get(second)).status == 404
+
+
 async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: AdminSession) -> None:
     """The node's operator is not a participant in that room."""
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
@@ -264,7 +278,7 @@ async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: Admi
     assert (await guest.post(room_path, {"action": "set_email", "email": "gil@a.test"})).headers[
         "Location"
     ] == f"{room_path}#save-link"
-    assert "emails sent to gil@a.test" in (await guest.page(room_path)).text
+    assert "We send no updates to gil@a.test." in (await guest.page(room_path)).text
     assert "Your guests" in parse_page(await bakery.get(ROOMS)).text
     (entry,) = (await node.perform(rpc(ListRoomGuests)))["guests"]
     response = await bakery.post_form(f"{ROOMS}/{entry['room']}/link", source="list", guest="Gil")

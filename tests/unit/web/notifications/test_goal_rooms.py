@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
+from email.message import EmailMessage
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from coopnode.goal_rooms import guest_links
 from coopnode.goal_rooms.notifications import RoomNotificationKind
 from coopnode.goal_rooms.rpc_schemas import MarkRoomSeen, RemoveRoom
 from coopnode.node.notifications import goal_rooms, orders, scheduler
+from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.email_consent import EmailSubscription
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.rpc import rpc
-from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
@@ -77,37 +82,82 @@ async def test_member_is_notified_once_per_channel(
         assert not [word for word in SECRETS if word in text]
 
 
-async def test_guest_notification_includes_the_room_link(room_coop: RoomEnvironment, smtp: FakeSmtpServer) -> None:
+def get_link(node: RunningNode, message: EmailMessage, purpose: str) -> str:
+    (path,) = re.findall(rf"{node.url}(/email/{purpose}/\S+)", message.get_content())
+    return str(path)
+
+
+def list_emails_to_gil(smtp: FakeSmtpServer) -> list[EmailMessage]:
+    return [message for message in smtp.received if message["To"] == "gil@example.org"]
+
+
+async def test_guest_is_emailed_only_between_confirming_and_unsubscribing(
+    room_coop: RoomEnvironment, smtp: FakeSmtpServer
+) -> None:
     configure(room_coop, "bakery", **mail_settings(smtp))
     room = room_coop.open_room("bakery", "solar")
-    link = room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")["access_token"]
-    for text in ("Hello", "Are you there?"):
-        room_coop.perform("solar", room, "comment", {"text": text})
+    token = room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")["access_token"]
+
+    def write_to_gil() -> None:
+        room_coop.net.run_operation("bakery", rpc(MarkRoomSeen), room=room, seat=1)
+        room_coop.perform("solar", room, "comment", {"text": "Are you there?"})
+
+    for _ in range(5):
+        write_to_gil()
     async with running_notifier(room_coop, "bakery") as node:
-        await wait_until(lambda: len([message for message in smtp.received if message["To"] == "gil@example.org"]) == 2)
-        await let_scheduler_run(node)
-        url = node.url
-    emails = [message for message in smtp.received if message["To"] == "gil@example.org"]
-    assert [message["Subject"] for message in emails] == [
-        "You have been invited to a goal room.",
-        "There is a new message in a goal room.",
-    ]
-    assert all(f"{url}/room/{link}" in message.get_content() for message in emails)
+        await wait_until(lambda: not due_notifications(room_coop, "bakery"))
+        (request,) = list_emails_to_gil(smtp)
+        assert not [word for word in (token, "Energy", "Gil") if word in request.get_content()]
+        code = get_link(node, request, "unsubscribe").rpartition("/")[2]
+        assert (await node.request("POST", f"/email/confirm/{code}")).status == 404, "mail providers see this code"
+        assert (await node.request("POST", get_link(node, request, "confirm"))).headers["Location"] == f"/room/{token}"
+
+        write_to_gil()
+        await wait_until(lambda: not due_notifications(room_coop, "bakery"))
+        _, update = list_emails_to_gil(smtp)
+        assert update["Subject"] == "There is a new message in a goal room."
+        assert f"{node.url}/room/{token}" in update.get_content()
+        path = get_link(node, update, "unsubscribe")
+        assert dict(update.raw_items())["List-Unsubscribe"] == f"<{node.url}{path}>", "neither folded nor encoded"
+        assert update["List-Unsubscribe-Post"] == "List-Unsubscribe=One-Click"
+        assert "Do you want to stop" in (await node.get(path)).text
+        response = await node.request("POST", path, data={"List-Unsubscribe": "One-Click"})
+        assert "You have been unsubscribed." in response.text
+
+        write_to_gil()
+        await wait_until(lambda: not due_notifications(room_coop, "bakery"))
+    assert len(list_emails_to_gil(smtp)) == 2
+
+
+async def test_stranger_can_block_their_address(room_coop: RoomEnvironment, smtp: FakeSmtpServer) -> None:
+    configure(room_coop, "bakery", **mail_settings(smtp))
+    fields = {"name": "Mallory", "title": "Buy pills", "invite": ["solar"]}
+    room_coop.post.execute("bakery", create_guest_room, email="gil@example.org", **fields)
+    async with running_notifier(room_coop, "bakery") as node:
+        await wait_until(lambda: not due_notifications(room_coop, "bakery"))
+        (request,) = smtp.received
+        await node.request("POST", get_link(node, request, "unsubscribe"))
+        room_coop.net.clock.tick(minutes=2 * 24 * 60)
+        for address in ("GIL+shop@example.org", "rosa@example.org"):
+            room_coop.post.execute("bakery", create_guest_room, email=address, **fields)
+        await wait_until(lambda: not due_notifications(room_coop, "bakery"))
+    assert [message["To"] for message in smtp.received] == ["gil@example.org", "rosa@example.org"]
 
 
 def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomEnvironment) -> None:
     configure(room_coop, "bakery", smtp_server="mail.example", email="bea@example.org")
     room = room_coop.open_room("bakery", "solar")
     room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")
+    subscription = EmailSubscription(guest_links.get_subscription_id(bytes.fromhex(room), 1), "")
+    room_coop.net["bakery"].context.write(email_consent.confirm_subscription, subscription)
     room_coop.perform("solar", room, "comment", {"text": "One"})
     room_coop.net.run_operation("bakery", rpc(MarkRoomSeen), room=room, seat=1)
     room_coop.perform("solar", room, "comment", {"text": "Two"})
     to_guest = [message.body["event"] for message in due_notifications(room_coop, "bakery") if message.recipient]
-    assert to_guest == ["invited", "commented", "commented"]
+    assert to_guest == ["commented", "commented"]
     room_coop.perform("bakery", room, "remove_participant", {"participant": "Gil"})
     room_coop.perform("solar", room, "comment", {"text": "Three"})
     assert [message.body["event"] for message in due_notifications(room_coop, "bakery") if message.recipient] == [
-        "invited",
         "commented",
         "commented",
         "removed",
@@ -120,7 +170,7 @@ def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None
     assert len(due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)) == 1
     room_coop.perform("bakery", room, "close", {"result": "reached", "reason": "done"})
     room_coop.net.run_operation("solar", rpc(RemoveRoom), room=room)
-    assert due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK) == []
+    assert {message.is_obsolete for message in due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)} == {True}
 
 
 @pytest.mark.parametrize("kind", list(RoomNotificationKind))

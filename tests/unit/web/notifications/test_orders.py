@@ -25,7 +25,7 @@ from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.storage.tables.notifications import GuestEmailConsent
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.api.test_governance import serve_member
@@ -214,11 +214,11 @@ async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnviron
         await let_scheduler_run(node)
         (opt_in,) = smtp.received
         assert "28-signs" not in opt_in.get_content(), "the address is unconfirmed, so a stranger may read this"
-        (confirm_path,) = re.findall(rf"{node.url}(/order/subscribe/\S+)", opt_in.get_content())
+        (confirm_path,) = re.findall(rf"{node.url}(/email/confirm/\S+)", opt_in.get_content())
         assert (await node.get(confirm_path)).status == 200
         await let_scheduler_run(node)
         assert len(smtp.received) == 1, "a GET by a link scanner must not confirm"
-        assert (await node.request("POST", f"{confirm_path[:-4]}AAA=")).status == 404
+        assert (await node.request("POST", f"{confirm_path[:-4]}AAAA")).status == 404
         assert (await node.request("POST", confirm_path)).headers["Location"] == "/order/28-signs"
         market.send_event("anna", market.list_orders("anna")["orders"][0]["id"], "comment", text="Hello")
         await wait_until(lambda: len(smtp.received) == 2)
@@ -233,22 +233,22 @@ def test_opt_in_emails_are_limited_per_address_and_day(market: OrderEnvironment,
     configure(market, "bert", **mail_settings(smtp))
     share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), None)
 
-    def order(number: int, email: str) -> GuestEmailConsent:
+    def order(number: int, email: str) -> EmailConsent:
         link = f"{number}"
         market.net.clock.tick()
         market.post.execute(
             "bert", checkout.check_out, access_token=link, drafts=[share], customer={"email": email}, destination={}
         )
         context = market.net["bert"].context
-        return context.database.read(lambda tx: tx.notifications.get_email_consent(checkout.hash_access_token(link)))
+        return context.database.read(lambda tx: tx.email_subscriptions.get_consent(checkout.hash_access_token(link)))
 
     states = [order(number, email) for number, email in enumerate(["a@b.example", "A+x@b.example", "a@b.example"])]
-    assert states == [GuestEmailConsent.PENDING] * 3
-    assert order(3, "a+y@b.example") is GuestEmailConsent.NONE
-    assert order(4, "c@b.example") is GuestEmailConsent.PENDING
-    assert order(5, "a@b.example, c@b.example") is GuestEmailConsent.NONE
+    assert states == [EmailConsent.PENDING] * 3
+    assert order(3, "a+y@b.example") is EmailConsent.NONE
+    assert order(4, "c@b.example") is EmailConsent.PENDING
+    assert order(5, "a@b.example, c@b.example") is EmailConsent.NONE
     market.net.clock.tick(minutes=24 * 60 + 1)
-    assert order(6, "a@b.example") is GuestEmailConsent.PENDING
+    assert order(6, "a@b.example") is EmailConsent.PENDING
 
 
 @pytest.mark.parametrize(

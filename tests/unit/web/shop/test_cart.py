@@ -15,7 +15,7 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
 from coopnode.web.middleware import admin_sessions, csrf
-from coopnode.web.services import checkout
+from coopnode.web.services import checkout, guest_quota
 from tests.support.rpc import rpc
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
@@ -178,15 +178,31 @@ async def test_cross_origin_cart_and_checkout_posts_are_rejected(
 
 
 async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(checkout, "get_client_key", lambda _: "192.0.2.1")
+    monkeypatch.setattr(guest_quota, "get_client_key", lambda _: "192.0.2.1")
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    for _ in range(checkout.MAX_CHECKOUTS_PER_HOUR):
+    for _ in range(guest_quota.MAX_PER_CLIENT):
         await guest.buy((members[HARDWARE], "soap", 1))
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
     assert "Try again later" in parse_page(await guest.check_out(), 429).text
     assert guest.cart.items
-    monkeypatch.setattr(checkout, "get_client_key", lambda _: "192.0.2.2")
+    monkeypatch.setattr(guest_quota, "get_client_key", lambda _: "192.0.2.2")
     assert (await guest.check_out()).status == 303, "other clients are unaffected"
+
+
+async def test_abuse_of_goal_rooms_closes_neither_checkout_nor_rooms(
+    shop: RunningNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    shop.node.context.config = replace(shop.node.context.config, guest_checkouts_per_hour=8)
+
+    async def open_room(client: str) -> int:
+        monkeypatch.setattr(guest_quota, "get_client_key", lambda _: client)
+        return (await guest.post("/goal", {"goal": "Spam", "name": "M", "invite": members[HARDWARE]})).status
+
+    assert [await open_room("192.0.2.1") for _ in range(5)] == [303] * 4 + [429], "one client gets half of the quota"
+    assert [await open_room(f"192.0.2.{number}") for number in range(2, 7)] == [303] * 4 + [429]
+    await guest.add_to_cart((members[HARDWARE], "soap", 1))
+    assert (await guest.check_out()).status == 303
 
 
 async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> None:

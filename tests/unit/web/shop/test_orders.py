@@ -27,6 +27,7 @@ from coopnode.web.services import checkout
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
@@ -248,6 +249,17 @@ async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
     assert len(await shop.node.read(lambda tx: tx.messages.list_unacknowledged())) == 2, (
         "the cancellation is still sent"
     )
+
+
+async def test_operator_erases_a_guest_by_email_address(shop: RunningNode) -> None:
+    guest, admin = GuestBrowser(shop), await log_in_admin(shop)
+    await guest.add_to_cart(((await member_ids(shop))[CORNER], "tin", 6))
+    order_path = (await guest.check_out(email="gil@example.org")).headers["Location"].partition("?")[0]
+    response = await admin.post_form("/admin/guests/erase", email="rosa@example.org")
+    assert "No guest of this site has the address" in parse_page(response, 400).text
+    assert await count_personal_data(shop) == 1
+    assert (await admin.post_form("/admin/guests/erase", email="Gil@example.org")).status == 303
+    assert ((await guest.get(order_path)).status, await count_personal_data(shop)) == (404, 0)
 
 
 async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> None:

@@ -1,0 +1,44 @@
+"""The only place that addresses email to a guest. It enforces consent and adds the link to unsubscribe."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from coopnode.common.config import is_email_address
+from coopnode.common.i18n import _
+from coopnode.core.context import NodeContext
+from coopnode.node.notifications.channels import GuestRecipient, OutgoingNotification
+from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT, EmailLinkPurpose
+from coopnode.storage import Transaction
+from coopnode.storage.tables.email_subscriptions import EmailConsent
+
+
+def address_to_guest(
+    tx: Transaction,
+    context: NodeContext,
+    notification: OutgoingNotification,
+    subscription_id: bytes,
+    address: str,
+    url: str,
+) -> OutgoingNotification | None:
+    """Return the email for a guest in the current locale, or None if their consent does not cover it.
+
+    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent.
+    """
+    is_request = notification.body["event"] == CONSENT_REQUEST_EVENT
+    required = EmailConsent.PENDING if is_request else EmailConsent.CONFIRMED
+    if tx.email_subscriptions.get_consent(subscription_id) is not required or not is_email_address(address):
+        return None
+    subscription = email_consent.identify_subscription(context, subscription_id, address)
+    unsubscribe_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
+    subject, paragraphs = notification.subject, [notification.body["text"], _("Unsubscribe:")]
+    if is_request:
+        subject = _("Confirm your email address for {name}", name=context.require_membership().roster.name)
+        paragraphs = [
+            _("This address was entered for an order or a goal room. To open it and get updates, confirm here:"),
+            url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription),
+            _("If you did not expect this, ignore this email. You can also block your address on this site:"),
+        ]
+    body = {"text": "\n\n".join(paragraphs) + f" {unsubscribe_url}", "event": notification.body["event"]}
+    return replace(notification, body=body, subject=subject, recipient=GuestRecipient(address, unsubscribe_url))

@@ -1,0 +1,73 @@
+"""The pages behind the links in emails to guests: confirm an address, or unsubscribe.
+
+Both act only on POST, because mail scanners follow links. The code in the URL is the credential, so the origin is not
+checked; mail providers unsubscribe from their own servers (RFC 8058).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.common.errors import NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.goal_rooms import guest_links
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.email_consent import EmailLinkPurpose, EmailSubscription
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.storage import Transaction
+from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.shop.cart import mark_no_store
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the routes of the links in emails."""
+
+    def read_link(request: web.Request) -> tuple[EmailLinkPurpose, EmailSubscription]:
+        purpose = EmailLinkPurpose(request.match_info["purpose"])
+        return purpose, email_consent.verify_link_code(node.context, purpose, request.match_info["code"])
+
+    async def render(request: web.Request, step: str) -> web.Response:
+        values = {"step": step, "page_path": request.path}
+        return mark_no_store(await render_page(node, cache, request, "shop/email_link.html", lambda *_unused: values))
+
+    async def show_link(request: web.Request) -> web.Response:
+        """Ask whether to confirm or unsubscribe."""
+        purpose, subscription = read_link(request)
+        if purpose is EmailLinkPurpose.CONFIRM:
+            await node.read(_get_private_path, node.context, subscription)
+        return await render(request, purpose)
+
+    async def follow_link(request: web.Request) -> web.Response:
+        """Unsubscribe, or confirm the address and redirect to the order or room."""
+        purpose, subscription = read_link(request)
+        if purpose is EmailLinkPurpose.CONFIRM:
+            return mark_no_store(see_other(await node.write(_confirm, node.context, subscription)))
+        await node.write(email_consent.unsubscribe, node.context, subscription)
+        return await render(request, "unsubscribed")
+
+    yield web.get("/email/{purpose:confirm|unsubscribe}/{code}", show_link)
+    yield web.post("/email/{purpose:confirm|unsubscribe}/{code}", follow_link)
+
+
+def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
+    path = _get_private_path(tx, context, subscription)
+    email_consent.confirm_subscription(tx, subscription)
+    order_notifications.review_confirmed_checkout(tx, subscription.subscription_id)
+    return path
+
+
+def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
+    """Return the path of the order or room that a subscription is about. Raises NotFoundError."""
+    subscription_id = subscription.subscription_id
+    if tx.email_subscriptions.get_consent(subscription_id) is not EmailConsent.NONE:
+        if token := order_notifications.get_access_token(tx, context, subscription_id):
+            return f"/order/{token}"
+        if token := guest_links.get_subscriber_token(tx, context, subscription_id):
+            return f"/room/{token}"
+    raise NotFoundError("This link is invalid or has expired.")
