@@ -22,26 +22,25 @@ from coopnode.protocol.messaging.messages import (
 )
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
-from coopnode.storage.tables.goal_rooms import RoomGuestRow
 
 
-def erase_guest(mailbox: MessageBox, guest: RoomGuestRow) -> None:
+def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
     """Erase a guest hosted by this node. Raises NodeError if this node cannot sign messages at present."""
-    loaded, _ = service.load_room(mailbox.tx, guest.room_id)
-    party = make_party_id(mailbox.context.member_id, guest.seat)
+    loaded, _ = service.load_room(mailbox.tx, room_id)
+    party = make_party_id(mailbox.context.member_id, seat)
     if loaded is not None and loaded.room.buyer == party:
         _erase_everywhere(mailbox, loaded)
         return
     if loaded is not None and _can_leave(mailbox, loaded, party):
-        service.append_entry(mailbox, loaded, {"type": ChangeKind.LEAVE, "reason": ""}, seat=guest.seat)
-    _delete_guest(mailbox, guest.room_id, guest.seat)
+        service.append_entry(mailbox, loaded, {"type": ChangeKind.LEAVE, "reason": ""}, seat=seat)
+    _delete_guest(mailbox, room_id, seat)
 
 
 def erase_expired_guests(mailbox: MessageBox) -> None:
-    """Erase the guests whose room ended or fell idle longer ago than the retention period, unless a reminder is due."""
+    """Erase the guests whose room ended or fell idle longer ago than the retention period, unless a reminder is set."""
     if mailbox.can_send:
         for guest in mailbox.tx.goal_rooms.list_expired_guests(*guest_retention.get_cutoffs_ms(mailbox.context)):
-            erase_guest(mailbox, guest)
+            erase_guest(mailbox, guest.room_id, guest.seat)
 
 
 def apply_erasure_request(mailbox: MessageBox, room_id: bytes) -> None:

@@ -51,9 +51,11 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
             if loaded is None
             else loaded.room.get_active_participant(messages.make_party_id(context.member_id, summary.seat))
         )
-        row = next((row for row in tx.goal_rooms.list_guests(summary.room_id) if row.seat == summary.seat), None)
-        if loaded is None or participant is None or row is None:
+        if loaded is None or participant is None:
             continue
+        email = next(
+            (guest.email for guest in tx.goal_rooms.list_guests(summary.room_id) if guest.seat == summary.seat), ""
+        )
         guests.append(
             HostedGuest(
                 room=summary.room_id.hex(),
@@ -62,7 +64,7 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
                 name=participant.name,
                 role=summary.role,
                 status=summary.status,
-                email=row.email,
+                email=email,
                 created_ms=loaded.room.created_at_ms,
                 changed_ms=summary.changed_ms,
             )
@@ -86,16 +88,14 @@ def erase_room_guest(
 ) -> tuple[ErasedGuestData, PostCommit]:
     """Erase one guest of a room; see `erasure.erase_guest`. Raises NotFoundError or InvalidInputError."""
     hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
-    rows = [row for row in tx.goal_rooms.list_guests(bytes.fromhex(hosted.room)) if row.seat == hosted.seat]
-    for row in rows:
-        erasure.erase_guest(mailbox, row)
-    return ErasedGuestData(checkouts=0, rooms=len(rows)), mailbox.post_commit
+    erasure.erase_guest(mailbox, bytes.fromhex(hosted.room), hosted.seat)
+    return ErasedGuestData(checkouts=0, rooms=1), mailbox.post_commit
 
 
 def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[None, PostCommit]:
     """Erase the guest who owns a private link. Raises NotFoundError."""
-    mailbox = MessageBox(tx, context)
-    erasure.erase_guest(mailbox, guest_links.require_guest_by_token(tx, token))
+    mailbox, guest = MessageBox(tx, context), guest_links.require_guest_by_token(tx, token)
+    erasure.erase_guest(mailbox, guest.room_id, guest.seat)
     return None, mailbox.post_commit
 
 
@@ -115,7 +115,7 @@ def erase_guest_by_email(
     for orders in checkouts:
         checkout.erase_checkout(mailbox, orders)
     for guest in room_guests:
-        erasure.erase_guest(mailbox, guest)
+        erasure.erase_guest(mailbox, guest.room_id, guest.seat)
     return ErasedGuestData(checkouts=len(checkouts), rooms=len(room_guests)), mailbox.post_commit
 
 
