@@ -12,6 +12,7 @@ from coopnode.node.registry import OPERATIONS
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.sales.amendments import operations as amendment_operations
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
@@ -32,6 +33,7 @@ PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
     for module in (
         pick_list,
+        amendment_operations,
         discount_operations,
         invoice_operations,
         group_buy_operations,
