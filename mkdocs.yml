@@ -49,6 +49,7 @@ nav:
       - sellers/feeds.md
       - sellers/orders.md
       - sellers/payments.md
+      - sellers/bank-statements.md
       - sellers/invoices.md
       - sellers/storefronts.md
   - Buyers:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from benchmarks import microbenchmarks
+from benchmarks.bank_import import benchmark_bank_import
 from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
 from benchmarks.governance import benchmark_governance
@@ -121,6 +122,7 @@ def build_suites(
         "propagation": benchmark_propagation,
         "orders": benchmark_orders,
         "invoices": benchmark_invoices,
+        "bank": benchmark_bank_import,
         "treasury": lambda: benchmark_treasury(large_count),
         "governance": lambda: benchmark_governance(years),
         "secret-ballots": benchmark_secret_ballots,

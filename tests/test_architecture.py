@@ -65,6 +65,7 @@ IMPORT_NAMES = {
     "pillow": "PIL",
     "opening-hours-py": "opening_hours",
     "markdown-it-py": "markdown_it",
+    "mt-940": "mt940",
 }
 SQL = re.compile(
     r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S

@@ -42,6 +42,7 @@ TOPICS = {
         "order": CommandEntry("order:order", "Manage your sales and purchases."),
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
         "payment": CommandEntry("payment:payment", "Manage payment methods and refund card payments."),
+        "bank": CommandEntry("bank:bank", "Match bank statements with orders, and create transfer files."),
         "tax": CommandEntry("tax:tax", "Manage tax rates by destination."),
         "guest": CommandEntry("guest:guest", "Limit guest orders, or erase a guest's data."),
         "pickup-route": CommandEntry(
@@ -67,6 +68,9 @@ TOPICS = {
         "policy": CommandEntry("policy:policy", "Show the co-op's current policies and decision rules."),
         "minutes": CommandEntry("minutes:minutes", "Read, print and verify the minutes."),
         "treasury": CommandEntry("treasury:treasury", "View the co-op's fees, contributions and spending."),
+        "direct-debit": CommandEntry(
+            "direct_debit:direct_debit", "Pay or collect monthly statements by SEPA direct debit."
+        ),
         "guide": CommandEntry("guide:guide", "Read co-op guides, or write them as an elected editor."),
         "brand": CommandEntry("brand:brand", "List the co-op's shared brands, or manage them if elected to."),
         "verify": CommandEntry("verify:verify", "Verify a proof without trusting the node that sent it."),

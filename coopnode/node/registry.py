@@ -29,6 +29,7 @@ from coopnode.node import operations as node_operations
 from coopnode.node.succession import operations as succession_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.amendments import operations as amendment_operations
+from coopnode.sales.bank import operations as bank_operations
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.discounts import price_lists
 from coopnode.sales.group_buys import operations as group_buy_operations
@@ -50,7 +51,7 @@ from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.sales.taxes import operations as tax_operations
 from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import rfq_operations
-from coopnode.treasury import audits
+from coopnode.treasury import audits, direct_debits, mandates
 from coopnode.treasury import operations as treasury_operations
 
 OPERATIONS: Mapping[str, RpcOperation] = {
@@ -88,6 +89,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *guest_operations.OPERATIONS,
         *saved_replies.OPERATIONS,
         *payment_operations.OPERATIONS,
+        *bank_operations.OPERATIONS,
         *shipping_operations.OPERATIONS,
         *tax_operations.OPERATIONS,
         *pickup_route_operations.OPERATIONS,
@@ -98,6 +100,8 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *shopping_operations.OPERATIONS,
         *rfq_operations.OPERATIONS,
         *treasury_operations.OPERATIONS,
+        *mandates.OPERATIONS,
+        *direct_debits.OPERATIONS,
     )
 }
 """The operations that run in a single transaction, by name."""
@@ -113,7 +117,7 @@ def get_operation(name: str) -> RpcOperation:
 
 def register_message_handlers() -> None:
     """Register the features' handlers for direct messages. Call it before a message is sent or received."""
-    for feature in (order_handlers, commissions, licenses, price_lists, room_handlers, rfq_responses, audits):
+    for feature in (order_handlers, commissions, licenses, price_lists, room_handlers, rfq_responses, audits, mandates):
         for kind, handler in feature.HANDLERS.items():
             MESSAGE_HANDLERS.setdefault(kind, handler)
     NEW_ENTRIES_HOOKS[:] = room_handlers.handle_new_entries, rfq_responses.repost_response

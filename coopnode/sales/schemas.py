@@ -440,3 +440,12 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
     data: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
         field(default_factory=dict)
     )
+
+
+class TransferFileRequest(ApiRequest, frozen=True, kw_only=True):
+    """The buyer's account, from which a checkout's bank transfers are paid. It is not stored."""
+
+    account_holder: Annotated[str, Meta(min_length=1, max_length=70)]
+    iban: Annotated[str, Meta(min_length=15, max_length=42)]
+    bic: Annotated[str, Meta(max_length=11)] = ""
+    execution_date: Annotated[str, Meta(max_length=10, description="Such as 2027-01-15; empty for today.")] = ""

@@ -18,6 +18,7 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
+from coopnode.storage.tables.bank_transactions import BankTransactionTable
 from coopnode.storage.tables.blocks import BlockTable
 from coopnode.storage.tables.catalogs import CatalogTable
 from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
@@ -100,6 +101,7 @@ class Transaction:
     relay: RelayTable
     orders: OrderTable
     payment_tasks: PaymentTaskTable
+    bank_transactions: BankTransactionTable
     treasury_sales: TreasurySaleTable
     treasury_totals: TreasuryTotalsTable
     storefronts: StorefrontTable
@@ -284,6 +286,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         RelayTable(connection),
         OrderTable(connection),
         PaymentTaskTable(connection),
+        BankTransactionTable(connection),
         TreasurySaleTable(connection),
         TreasuryTotalsTable(connection),
         StorefrontTable(connection),

@@ -25,12 +25,13 @@ class MetaTable:
         else:
             self._connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
 
+    def list_names(self, prefix: str) -> list[str]:
+        """Return the keys that start with *prefix*, sorted."""
+        return sorted(row[0] for row in self._connection.execute("SELECT name FROM meta") if row[0].startswith(prefix))
+
     def delete_by_prefix(self, prefix: str) -> None:
         """Delete every key that starts with *prefix*."""
-        names = self._connection.execute("SELECT name FROM meta").fetchall()
-        self._connection.executemany(
-            "DELETE FROM meta WHERE name = ?", [row for row in names if row[0].startswith(prefix)]
-        )
+        self._connection.executemany("DELETE FROM meta WHERE name = ?", [(name,) for name in self.list_names(prefix)])
 
     def get_int(self, name: str) -> int:
         """Return an integer stored with `set_int`, or 0 if it is unset."""

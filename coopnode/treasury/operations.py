@@ -79,13 +79,13 @@ def record_journal_entry(
 def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
     """Return a member's monthly billing statement and every member's balance."""
     member_id = parse_member_id(request.member) if request.member else context.member_id
-    period = _parse_statement_period(request.period, context.env.now_ms())
+    period = parse_statement_period(request.period, context.env.now_ms())
     return billing_statements.build_statement_report(tx, context, period, member_id)
 
 
 def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
     """Return all members' monthly billing statements as CSV."""
-    period = _parse_statement_period(request.period, context.env.now_ms())
+    period = parse_statement_period(request.period, context.env.now_ms())
     return TreasuryExport(billing_statements.export_statements_csv(tx, context, period))
 
 
@@ -94,7 +94,7 @@ def mark_statement_paid(
 ) -> tuple[StatementSettlement, PostCommit]:
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
     _require_treasurer(tx, context)
-    period, member_id = _parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
+    period, member_id = parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
@@ -125,7 +125,7 @@ def request_proof(
     """Ask two members for the signed orders behind their differing reports. Treasurer only."""
     if not reports.is_treasurer(tx, context):
         raise NodeError("Only the treasurer can request proof of a disputed claim.")
-    period = _parse_statement_period(request.period, context.env.now_ms())
+    period = parse_statement_period(request.period, context.env.now_ms())
     if period.first != period.last:
         raise InvalidInputError("A dispute concerns one month. Specify it like 2026-12.")
     mailbox, currency = MessageBox(tx, context), _resolve_currency(context, request.currency)
@@ -183,7 +183,7 @@ def _require_treasurer(tx: Transaction, context: NodeContext) -> None:
         )
 
 
-def _parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
+def parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
     """Parse the period of a billing statement; "" means the last complete month. Raises InvalidInputError."""
     if text:
         return parse_period(text, now_ms)

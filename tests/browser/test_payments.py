@@ -9,15 +9,20 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
 from coopnode.sales.cart.checkout import is_link_expected
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.sales.payments import stripe_reconciler
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
+from coopnode.treasury import billing_statements, reports
+from coopnode.treasury.mandates import load_mandate
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import check_page
 from tests.browser.test_checkout import ShopNetwork, fill_cart
+from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.unit.shopping.builders import create_default_coop
@@ -47,6 +52,18 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     await shops.start(0, 1, 2)
     yield shops
     await shops.close()
+
+
+async def log_in(page: Page, node: RunningNode) -> None:
+    token = await node.node.write(admin_sessions.create_login_token, node.node.context.env)
+    await page.goto(f"{node.url}/login/{token}")
+    await page.get_by_role("button", name="Log in on this browser").click()
+
+
+async def upload_statement(page: Page, name: str, data: bytes) -> None:
+    await page.get_by_label("Statement file").set_input_files({"name": name, "mimeType": "text/plain", "buffer": data})
+    async with page.expect_navigation():
+        await page.get_by_role("button", name="Import").click()
 
 
 async def wait_for_guest_orders(node: RunningNode, payment_statuses: list[str]) -> None:
@@ -85,7 +102,13 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(transfer.get_by_text("DE89 3704 0044 0532 0130 00")).to_be_visible()
     await expect(transfer.get_by_text(re.compile(r"^RF\d\d( \w{4}){3}$"))).to_be_visible()
     await expect(transfer.locator("figure svg")).to_be_visible()
+    await page.get_by_text("Pay all bank transfers with one file").click()
     await check_page(page, "payment-open")
+    await page.get_by_label("Account holder").fill("Gil Guest")
+    await page.get_by_label("Your IBAN").fill("DE02 1203 0000 0000 2020 51")
+    async with page.expect_download() as download:
+        await page.get_by_role("button", name="Download transfer file").click()
+    assert f"<IBAN>{IBAN}</IBAN>" in (await (await download.value).path()).read_text()
 
     await card.get_by_role("link", name="Pay €5.34 on checkout.stripe.com").click()
     stripe.pay(stripe.last_session)
@@ -93,19 +116,80 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await page.get_by_role("link", name="Pay", exact=True).click()
     await expect(card.get_by_text("paid", exact=True)).to_be_visible()
 
-    for shop in (hardware, mill):
-        (sale,) = (await shop.node.execute(ListOrders(status="unpaid"))).orders
-        await shop.node.execute(SubmitOrderAction(sale.id, "confirm_payment"))
+    (sale,) = (await hardware.node.execute(ListOrders(status="unpaid"))).orders
+    assert sale.total is not None
+    printed_reference = await transfer.get_by_text(re.compile(r"^RF\d\d ")).inner_text()
+    await log_in(page, hardware)
+    await page.goto(f"{hardware.url}/admin/bank")
+    entries = camt_entry(sale.total.minor, printed_reference), camt_entry(sale.total.minor, "Screws")
+    await upload_statement(page, "statement.xml", camt(entries[1]))
+    await expect(page.get_by_text("same amount")).to_be_visible()
+    await check_page(page, "bank-review")
+    await upload_statement(page, "statement.xml", camt(*entries))
+    await expect(page.get_by_role("heading", name="1 transaction recorded on orders")).to_be_visible()
+    await wait_for_guest_orders(mill, ["paid", "paid", "unpaid"])
+    await upload_statement(page, "export.csv", b"When;What;Total\n03/01/2027;Rent;-900,00\n")
+    await check_page(page, "bank-columns")
+    await page.get_by_label("Booking date").select_option("1")
+    await page.get_by_label("Amount").first.select_option("3")
+    await page.get_by_label("Date format").select_option("dmy")
+    await page.get_by_role("button", name="Import").click()
+    await expect(page.get_by_text("Debits unrelated to orders")).to_be_visible()
+
+    (sale,) = (await mill.node.execute(ListOrders(status="unpaid"))).orders
+    await mill.node.execute(SubmitOrderAction(sale.id, "confirm_payment"))  # cash at pickup
     await wait_for_guest_orders(mill, ["paid"] * 3)
     await page.goto(pay_url)
     await expect(page.get_by_text("There is nothing to pay at the moment.")).to_be_visible()
 
-    token = await corner.node.write(admin_sessions.create_login_token, corner.node.context.env)
-    await page.goto(f"{corner.url}/login/{token}")
-    await page.get_by_role("button", name="Log in on this browser").click()
+    await log_in(page, corner)
     await page.goto(f"{corner.url}/admin/orders?status=paid")
     await page.get_by_role("heading", level=2).get_by_role("link").click()
     await expect(page.get_by_text("cs_test_0")).to_be_visible()
     await check_page(page, "payment-order")
     await page.goto(f"{corner.url}/admin/payments?name=stripe")
     await check_page(page, "payment-methods")
+
+
+async def test_treasurer_collects_a_statement_by_direct_debit(
+    page: Page, network: ShopNetwork, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    mill, hardware, _ = network.nodes
+    monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {mill.node.context.member_id: [(0, 2**50)]})
+    owed = {(shop.node.context.member_id, "EUR"): MemberStatement(fee_minor=1_250) for shop in network.nodes}
+    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), (), {}))
+    await log_in(page, mill)
+    await page.goto(f"{mill.url}/admin/treasury/statement")
+    await page.get_by_role("link", name="Direct debit").click()
+    for label, value in (("SEPA creditor ID", "DE98ZZZ09999999999"), ("Creditor name", "Co-op"), ("IBAN", IBAN)):
+        await page.get_by_label(label).fill(value)
+    await page.get_by_role("button", name="Save and request mandates").click()
+
+    async def wait_for_mandate_message(node: RunningNode, count: int) -> None:
+        context, ids = node.node.context, (mill.node.context.member_id, hardware.node.context.member_id)
+
+        def count_messages(tx: Transaction) -> int:
+            thread = load_mandate(MessageBox(tx, context), *ids)
+            return 0 if thread is None else len(tx.messages.list_thread(thread.thread_id))
+
+        await wait_until(lambda: context.database.read(count_messages) == count, 60)
+
+    await wait_for_mandate_message(hardware, 1)
+    await log_in(page, hardware)
+    await page.goto(f"{hardware.url}/admin/treasury/direct-debit")
+    await page.get_by_label("Account holder").fill("Bolts and More")
+    await page.get_by_label("IBAN").fill("NL91 ABNA 0417 1643 00")
+    await page.get_by_role("button", name="Give mandate").click()
+    await wait_for_mandate_message(mill, 2)
+    await page.goto(f"{mill.url}/admin/treasury/direct-debit")
+    await page.get_by_role("button", name="Notify members and create file").click()
+    async with page.expect_download() as download:
+        await page.get_by_role("link", name="Download file").click()
+    assert parse_valid_pain((await (await download.value).path()).read_text()).findtext(".//InstdAmt") == "12.50"
+    await check_page(page, "direct-debit-treasurer")
+    await wait_for_mandate_message(hardware, 3)
+    await page.goto(f"{hardware.url}/admin/treasury/direct-debit")
+    await expect(page.get_by_text("€12.50")).to_be_visible()
+    await check_page(page, "direct-debit-member")
+    await page.get_by_role("button", name="Revoke mandate").click()
+    await expect(page.get_by_role("button", name="Give mandate")).to_be_visible()

@@ -53,15 +53,19 @@ class PaymentOutcome(StrEnum):
     DUPLICATE = "duplicate"
 
 
-def record_payment(mailbox: MessageBox, thread_id: bytes, payment: ReportedTransaction) -> PaymentOutcome:
+def record_payment(
+    mailbox: MessageBox, thread_id: bytes, payment: ReportedTransaction, order: OrderState | None = None
+) -> PaymentOutcome:
     """Record a payment for one of this member's sales and tell the buyer. Runs in a write transaction.
+
+    Pass the *order*'s current state if it is already loaded.
 
     Raises:
         NotFoundError: This member is not the order's seller.
         InvalidInputError: The order has no quote, or the payment is malformed or reverses more than was paid.
         NodeError: The node cannot sign now, or is still recovering the order. Report the payment again later.
     """
-    if not _record(mailbox, thread_id, OrderEventKind.CONFIRM_PAYMENT, payment):
+    if not _record(mailbox, thread_id, order or load_sale(mailbox, thread_id), OrderEventKind.CONFIRM_PAYMENT, payment):
         return PaymentOutcome.DUPLICATE
     order = load_sale(mailbox, thread_id)
     if payment.currency != order.currency:
@@ -75,7 +79,7 @@ def record_payment(mailbox: MessageBox, thread_id: bytes, payment: ReportedTrans
 
 def record_refund(mailbox: MessageBox, thread_id: bytes, refund: ReportedTransaction) -> bool:
     """Record money paid back to the buyer, and return whether it was new. Raises as `record_payment` does."""
-    return _record(mailbox, thread_id, OrderEventKind.REFUND, refund)
+    return _record(mailbox, thread_id, load_sale(mailbox, thread_id), OrderEventKind.REFUND, refund)
 
 
 def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
@@ -110,8 +114,9 @@ def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, re
             send_seller_event(mailbox, thread_id, order, amendment)
 
 
-def _record(mailbox: MessageBox, thread_id: bytes, kind: OrderEventKind, transaction: ReportedTransaction) -> bool:
-    order = load_sale(mailbox, thread_id)
+def _record(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, kind: OrderEventKind, transaction: ReportedTransaction
+) -> bool:
     if transaction.payment_id and payments.has_payment(order, transaction.payment_id):
         return False
     body: Json = {

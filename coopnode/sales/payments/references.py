@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import hashlib
 import re
+from string import ascii_uppercase
 
-from stdnum import iso11649
 from stdnum.iso7064 import mod_97_10
 
 _ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's Base32, which omits the letters that are misread when typed from paper."""
 _BODY_CHARS = 12
+_LETTER_VALUES = {ord(letter): str(value) for value, letter in enumerate(ascii_uppercase, 10)}
 _REFERENCE = re.compile(rf"(?=(RF[0-9]{{2}}[{_ALPHABET}]{{{_BODY_CHARS}}}))")
 
 
@@ -33,4 +34,9 @@ def find_payment_references(text: str) -> list[str]:
     Case, spaces and punctuation are ignored, since banks wrap lines anywhere.
     """
     candidates = _REFERENCE.findall(re.sub("[^0-9A-Z]", "", text.upper()))
-    return [reference for reference in dict.fromkeys(candidates) if iso11649.is_valid(reference)]
+    return [reference for reference in dict.fromkeys(candidates) if _has_valid_check_digits(reference)]
+
+
+def _has_valid_check_digits(reference: str) -> bool:
+    """Check ISO 7064 MOD 97-10. Far faster than `stdnum`, which matters for statements with thousands of lines."""
+    return int((reference[4:] + reference[:4]).translate(_LETTER_VALUES)) % 97 == 1

@@ -45,11 +45,13 @@ class AdminAuth:
         handle.__doc__ = handler.__doc__
         return web.get(path, handle)
 
-    def form_route(self, path: str, handler: FormHandler) -> web.RouteDef:
-        """Return a POST route that requires a session and a valid CSRF token."""
+    def form_route(self, path: str, handler: FormHandler, *, max_bytes: int | None = None) -> web.RouteDef:
+        """Return a POST route that requires a session and a valid CSRF token. *max_bytes* allows a larger form."""
 
         async def handle(request: web.Request) -> web.StreamResponse:
             await self.require_login(request)
+            if max_bytes is not None:
+                request = request.clone(client_max_size=max_bytes)
             form = await read_form(request)
             csrf.check_csrf_token(self.get_session_token(request), form)
             return _mark_no_store(await handler(request, form))
@@ -149,6 +151,15 @@ def get_flash_message(key: str) -> str:
         ),
         "response_sent": _("Your response has been sent."),
         "refund_requested": _("Refund requested. It is recorded here as soon as Stripe confirms it."),
+        "bank_assign": _("Recorded on the order."),
+        "bank_ignore": _("Transaction ignored."),
+        "bank_reopen": _("Undone. The transaction is back in review."),
+        "direct_debit_grant": _("Your mandate has been sent to the treasurer."),
+        "direct_debit_revoke": _(
+            "Mandate revoked. To stop a debit that is already announced, contact the treasurer or your bank."
+        ),
+        "direct_debit_setup": _("Saved. The members have been asked for a mandate."),
+        "direct_debit_collect": _("The members have been notified. Download the file and upload it to the bank."),
         "commission_paid": _("Marked as paid."),
         "storefront_item_added": _("Added to your storefront."),
         "feed_removed": _("Feed removed. Its products were kept."),

@@ -26,12 +26,18 @@ from coopnode.sales.schemas import (
     CheckoutRequest,
     CheckoutResponse,
     OrderEventRequest,
+    TransferFileRequest,
 )
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
 from coopnode.web.api.shopping import no_store_json_response, parse_location
-from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+from coopnode.web.services.checkout import (
+    CheckoutService,
+    build_destination,
+    respond_with_transfer_file,
+    to_seller_order,
+)
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
@@ -87,6 +93,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         await node.run_action(add_event)
         return await respond_with_orders(access_token)
 
+    async def get_transfer_file(request: web.Request) -> web.Response:
+        """Return a pain.001 file for a checkout's bank transfers."""
+        body = await parse_json_body(request, TransferFileRequest)
+        return await respond_with_transfer_file(node, request.match_info["access_token"], body, guests_only=True)
+
     async def respond_with_orders(access_token: str) -> web.Response:
         catalog.require_coop(node)
 
@@ -104,3 +115,4 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
     yield from bind_operation(endpoints.CHECKOUT, place_orders)
     yield from bind_operation(endpoints.CHECKOUT_ORDERS, get_orders)
     yield from bind_operation(endpoints.ORDER_EVENT, post_order_event)
+    yield from bind_operation(endpoints.TRANSFER_FILE, get_transfer_file)

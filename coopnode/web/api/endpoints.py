@@ -32,7 +32,7 @@ from coopnode.sales.storefronts import schemas as storefront_schemas
 from coopnode.shopping import schemas as shopping_schemas
 
 JSON, MSGPACK, CALENDAR = "application/json", "application/msgpack", "text/calendar"
-JSON_LD = "application/ld+json"
+JSON_LD, XML = "application/ld+json", "application/xml"
 NDJSON, EVENT_STREAM = "application/x-ndjson", "text/event-stream"
 _PATH_PATTERN = re.compile(r":[^}]*")
 
@@ -243,6 +243,15 @@ ORDER_EVENT = ApiEndpoint(
     request_media_types=(JSON,),
     body_type=sales_schemas.OrderEventRequest,
     is_mutating=True,
+    can_return_404=True,
+)
+TRANSFER_FILE: ApiEndpoint[ApiResponse] = ApiEndpoint(
+    "transfer_file",
+    "/api/v1/orders/{access_token}/transfers",
+    "Get an ISO 20022 pain.001 file with all bank transfers that are due for a checkout.",
+    media_type=XML,
+    request_media_types=(JSON,),
+    body_type=sales_schemas.TransferFileRequest,
     can_return_404=True,
 )
 ROOM_OPEN = ApiEndpoint(

@@ -20,15 +20,18 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.bank import pain, transfers
 from coopnode.sales.cart import checkout, estimate
-from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.checkout import SellerOrderDraft, list_checkout_orders
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.schemas import (
     CartEstimateResponse,
     SellerOrderInput,
+    TransferFileRequest,
 )
 from coopnode.sales.shipping import consolidation
 from coopnode.storage import Transaction
@@ -185,3 +188,19 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         else StorefrontReferral(bytes.fromhex(order.referrer.member), order.referrer.storefront)
     )
     return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, referrer, order.payment_method)
+
+
+async def respond_with_transfer_file(
+    node: NodeRuntime, access_token: str, account: TransferFileRequest, *, guests_only: bool
+) -> web.Response:
+    """Return a download of the pain.001 file that pays a checkout's orders. Raises NodeError."""
+
+    def build(tx: Transaction) -> str:
+        thread_ids = [row.thread_id for row in list_checkout_orders(tx, access_token, guests_only=guests_only)]
+        debtor = transfers.parse_party(account.account_holder, account.iban, account.bic)
+        return transfers.build_transfer_file(
+            MessageBox(tx, node.context), thread_ids, debtor, account.execution_date
+        ).xml
+
+    headers = {"Content-Disposition": 'attachment; filename="transfers.xml"', "Cache-Control": "no-store"}
+    return web.Response(text=await node.read(build), content_type=pain.MEDIA_TYPE, headers=headers)

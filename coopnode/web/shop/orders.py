@@ -29,14 +29,15 @@ from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import order_file
 from coopnode.sales.payments.stripe_account import RETURN_PATH
+from coopnode.sales.schemas import TransferFileRequest
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.auth import AdminAuth, read_form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.services.checkout import AWAITING_SELLER
+from coopnode.web.services.checkout import AWAITING_SELLER, respond_with_transfer_file
 from coopnode.web.shop import invoices
 from coopnode.web.shop.cart import get_return_cookie_name, mark_no_store, prepare_payment
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
@@ -76,7 +77,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def render_orders(request: web.Request, access_token: str, error_message: str = "") -> web.Response:
         left_in_cart = request.query.get("remaining", "")
-        template = "shop/pay.html" if request.path.endswith("/pay") else "shop/order_status.html"
+        template = "shop/pay.html" if request.path.endswith(("/pay", "/transfers")) else "shop/order_status.html"
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
@@ -157,6 +158,18 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         if form["action"] in (OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK):
             await prepare_payment(node, request, response, access_token)
         return response
+
+    async def download_transfers(request: web.Request) -> web.Response:
+        """Download a pain.001 file for all bank transfers of a checkout."""
+        csrf.check_origin(request, node.context.config.public_url)
+        access_token, form = request.match_info["access_token"], await read_form(request)
+        if not await can_access(request, access_token):
+            return mark_no_store(see_other("/login"))
+        account = TransferFileRequest(**{name: form.get(name, "") for name in TransferFileRequest.__struct_fields__})
+        try:
+            return await respond_with_transfer_file(node, access_token, account, guests_only=False)
+        except InvalidInputError as error:
+            return await render_orders(request, access_token, translate_message(error))
 
     async def erase_customer_data(request: web.Request) -> web.Response:
         """Erase a guest's personal data."""
@@ -252,6 +265,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.get("/order/{access_token}/pay", show_orders)
     yield web.post("/order/{access_token}/pay", post_order_event)
     yield web.post("/order/{access_token}", post_order_event)
+    yield web.post("/order/{access_token}/transfers", download_transfers)
     yield web.post("/order/{access_token}/erase", erase_customer_data)
     yield web.get("/order/{access_token}/{order}/file", download_order_record)
     yield web.get("/order/{access_token}/{order}/{kind:order|confirmation}", show_document)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -12,11 +13,13 @@ import segno
 from click.testing import CliRunner
 
 from coopnode.cli import main
+from coopnode.sales.bank.rpc_schemas import ListBankTransactions
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, OrderView
 from coopnode.sales.payments import stripe_reconciler
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.stripe_server import API_KEY, WEBHOOK_SECRET, StripeServer, running_stripe, sign_webhook
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser
@@ -200,3 +203,38 @@ async def test_seller_sets_guest_limits_and_blocks_a_node(shop: RunningNode) -> 
     assert {"20", "3", "5", member} <= set(parse_page(await admin.get(path)).attribute_values("input", "value"))
     assert (await admin.post_form(f"{path}/block", member=member, unblock="1")).status == 303
     assert member not in parse_page(await admin.get(path)).attribute_values("input", "value")
+
+
+async def test_transfer_file_from_the_page_and_the_api(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    guest, path = await buy(shop)
+    path, account = path.replace("/pay", "/transfers"), {"account_holder": "Gil", "iban": "NL91ABNA0417164300"}
+    api_path = path.replace("/order/", "/api/v1/orders/")
+    for response in (await guest.post(path, account), await shop.request("POST", api_path, json=account)):
+        root = parse_valid_pain(response.text)
+        assert (root.findtext(".//InstdAmt"), root.findtext(".//CdtrAcct/Id/IBAN")) == ("5.00", IBAN)
+        assert response.headers["Cache-Control"] == "no-store"
+    rejected = await guest.post(path, account | {"iban": "NL92ABNA0417164300"})
+    assert (rejected.status, "check digits" in rejected.text, PRINTED_IBAN in rejected.text) == (400, True, True)
+    assert (await shop.request("POST", api_path.replace("/transfers", "x/transfers"), json=account)).status == 404
+
+
+async def test_bank_page_imports_and_decides(shop: RunningNode) -> None:
+    await shop.node.execute(AddPaymentMethod(PaymentMethodSettings("transfer", iban=IBAN)))
+    await buy(shop)
+    admin, sale = await log_in_admin(shop), await get_sale(shop)
+    data = camt(camt_entry(700, "&lt;b&gt;Flour"), *[camt_entry(-1, "x" * 100_000)] * 3, balances=(0, 1))
+    content = b64encode(data).decode()  # larger than other forms may be
+    assert (await admin.post_form("/admin/bank", form="forged", content=content)).status == 403
+    assert "Choose a file first" in (await admin.post_form("/admin/bank")).text
+    assert "Import anyway" in (await admin.post_form("/admin/bank", content=content)).text
+    page = (await admin.post_form("/admin/bank", content=content, ignore_balances="1")).text
+    assert ("Debits unrelated to orders" in page, "<b>" in page) == (True, False)
+    transaction = (await shop.node.execute(ListBankTransactions())).transactions[0].id
+    assert "does not exist" in (await admin.post_form("/admin/bank/assign", transaction=transaction, order="x")).text
+    await admin.post_form("/admin/bank/assign", transaction=transaction, order=sale.number, amount="5")
+    assert "Not assigned: €2.00" in parse_page(await admin.get("/admin/bank")).text
+    await admin.post_form("/admin/bank/ignore", transaction=transaction)
+    assert "The order is paid" in (await admin.get("/admin/bank?status=ignored")).text
+    await admin.post_form("/admin/bank/reopen", transaction=transaction)
+    assert (await get_sale(shop)).payment.status == "unpaid"

@@ -1,0 +1,214 @@
+"""Record bank transactions on orders.
+
+Only a valid order reference is trusted. Every other credit waits for a person, so each one is either on an order,
+under review, or was set aside by someone.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
+from enum import StrEnum
+from itertools import count
+
+from coopnode.common.errors import NodeError
+from coopnode.core.rpc import parse_date_ms
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import PaymentKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.bank import duplicates
+from coopnode.sales.bank.models import BankStatement, StatementEntry
+from coopnode.sales.bank.rpc_schemas import TransactionStatus
+from coopnode.sales.payments import recording, status
+from coopnode.sales.payments.recording import PaymentOutcome, ReportedTransaction
+from coopnode.sales.payments.references import find_payment_references
+from coopnode.storage import Transaction
+from coopnode.storage.tables.bank_transactions import BankAllocationRow, BankTransactionRow
+
+PAYMENT_ID_PREFIX = "bank:"
+REVERSED, REFUNDED = "reversed", "refunded"
+"""Outcomes of debits; those of credits are `PaymentOutcome` values."""
+_ID_CHARS = 10
+
+
+class ReviewReason(StrEnum):
+    """Why a person has to decide about a transaction."""
+
+    QUEUED = "queued"
+    """It names an order and is about to be recorded. A person sees it only if the import was interrupted."""
+    NO_REFERENCE = "no_reference"
+    POSSIBLE_DUPLICATE = "possible_duplicate"
+    RECORDED_BY_HAND = "recorded_by_hand"
+    SEVERAL_ORDERS = "several_orders"
+    UNEXPECTED_DEBIT = "unexpected_debit"
+    NOT_RECORDED = "not_recorded"
+    REMAINDER = "remainder"
+    REOPENED = "reopened"
+
+
+def store_new_entries(tx: Transaction, statements: Sequence[BankStatement]) -> tuple[list[BankTransactionRow], int]:
+    """Store the credits, and the debits that may concern an order, unless they were imported before.
+
+    Returns the new transactions and the number of duplicates. Those that name an order are queued for recording.
+    """
+    incoming = [
+        (_build_row(statement, entry), statement.opening_minor)
+        for statement in statements
+        for entry in statement.entries
+        if entry.amount_minor > 0 or (entry.amount_minor < 0 and (entry.is_reversal or find_sales(tx, entry.text)))
+    ]
+    if not incoming:
+        return [], 0
+    first, last = (date.fromisoformat(pick(row.booked_on for row, _ in incoming)) for pick in (min, max))
+    margin = timedelta(days=duplicates.MAX_DATE_SHIFT_DAYS)
+    stored = tx.bank_transactions.list_between(
+        str(max(first, date.min + margin) - margin), str(min(last, date.max - margin) + margin)
+    )
+    certain, possible = duplicates.find_duplicates(incoming, stored)
+    rows: list[BankTransactionRow] = []
+    numbers: dict[str, Iterator[int]] = {}
+    for index, (row, _) in enumerate(incoming):
+        if index in certain:
+            continue
+        # Derived from the content, so that orders recognize their payments if this table is lost with a restore.
+        content = f"{row.booked_on} {row.amount_minor} {row.currency} {duplicates.get_content_key(row)}"
+        ids = (
+            hashlib.sha256(f"{content} {n}".encode()).hexdigest()[:_ID_CHARS]
+            for n in numbers.setdefault(content, count())
+        )
+        if index in possible:
+            reason = ReviewReason.POSSIBLE_DUPLICATE
+        else:
+            reason = ReviewReason.QUEUED if find_sales(tx, row.remittance) else ReviewReason.NO_REFERENCE
+        rows.append(
+            row._replace(
+                id=next(new for new in ids if tx.bank_transactions.get(new) is None), review_reason=reason.value
+            )
+        )
+        tx.bank_transactions.add(rows[-1])
+    return rows, len(certain)
+
+
+def record_transaction(mailbox: MessageBox, row: BankTransactionRow) -> bool:
+    """Record a queued transaction on the orders that it names and return True, or store why it needs review."""
+    try:
+        orders = {
+            thread_id: recording.load_sale(mailbox, thread_id) for thread_id in find_sales(mailbox.tx, row.remittance)
+        }
+        shares = _plan_allocations(row, orders) if orders else ReviewReason.NO_REFERENCE
+        if not isinstance(shares, ReviewReason):
+            for thread_id, amount_minor in shares.items():
+                allocate(mailbox, row, thread_id, orders[thread_id], amount_minor)
+            return True
+    except NodeError:  # one order that is full or still being recovered must not hold up the others
+        shares = ReviewReason.NOT_RECORDED
+    mailbox.tx.bank_transactions.set_status(row.id, TransactionStatus.REVIEW.value, shares.value)
+    return False
+
+
+def allocate(
+    mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
+) -> None:
+    """Record part of a transaction on a sale, and update its status. The opposite sign undoes an allocation.
+
+    Raises NodeError as `recording.record_payment` does, before anything is changed.
+    """
+    table = mailbox.tx.bank_transactions
+    earlier, on_order = table.list_allocations(row.id), _list_recorded(order, row)
+    if forgotten_minor := sum(on_order) - sum(item.amount_minor for item in earlier if item.thread_id == thread_id):
+        # A restore from backup recovers the orders, but not this table.
+        amount_minor, outcome = forgotten_minor, PaymentOutcome.DUPLICATE.value
+    else:
+        outcome = _record(mailbox, row, thread_id, order, amount_minor)
+    table.add_allocation(BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
+    if amount_minor + sum(allocation.amount_minor for allocation in earlier) == row.amount_minor:
+        table.set_status(row.id, TransactionStatus.MATCHED.value)
+    else:
+        table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REMAINDER.value)
+
+
+def list_current_allocations(tx: Transaction, transaction_id: str) -> list[BankAllocationRow]:
+    """Return the sum of a transaction's allocations for each order, without those that were undone."""
+    totals: dict[bytes, BankAllocationRow] = {}
+    for row in tx.bank_transactions.list_allocations(transaction_id):
+        earlier_minor = totals[row.thread_id].amount_minor if row.thread_id in totals else 0
+        totals[row.thread_id] = row._replace(amount_minor=earlier_minor + row.amount_minor)
+    return [row for row in totals.values() if row.amount_minor]
+
+
+def find_sales(tx: Transaction, text: str) -> list[bytes]:
+    """Return the IDs of the sales whose payment references a text contains."""
+    references = find_payment_references(text)
+    return [row.thread_id for reference in references for row in tx.orders.list_by_payment_reference(reference)]
+
+
+def _record(
+    mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
+) -> str:
+    """Send the order's event and return the outcome."""
+    number = len(_list_recorded(order, row))
+    noon_ms = parse_date_ms(row.booked_on) + status.DAY_MS // 2  # the same date in nearly every time zone
+    is_refund = row.amount_minor < 0 and not row.is_reversal
+    reported = ReportedTransaction(
+        PAYMENT_ID_PREFIX + row.id + (f"/{number}" if number else ""),
+        -amount_minor if is_refund else amount_minor,
+        row.currency,
+        PaymentKind.TRANSFER.value,
+        max(0, min(noon_ms, mailbox.context.env.now_ms())),
+    )
+    if is_refund:
+        recording.record_refund(mailbox, thread_id, reported)
+        return REFUNDED
+    outcome = recording.record_payment(mailbox, thread_id, reported, order)
+    return REVERSED if amount_minor < 0 else outcome.value
+
+
+def _list_recorded(order: OrderState, row: BankTransactionRow) -> list[int]:
+    """Return the amounts that an order has from a transaction, including corrections."""
+    return [item.amount_minor for item in order.payments if item.payment_id.split("/")[0] == PAYMENT_ID_PREFIX + row.id]
+
+
+def _build_row(statement: BankStatement, entry: StatementEntry) -> BankTransactionRow:
+    return BankTransactionRow(
+        id="",
+        booked_on=entry.booked_on.isoformat(),
+        amount_minor=entry.amount_minor,
+        currency=entry.currency,
+        remittance=entry.text,
+        name=entry.name,
+        iban=entry.iban,
+        bank_reference=entry.bank_reference,
+        is_reversal=entry.is_reversal,
+        format=statement.format,
+        account=statement.account,
+        closing_minor=statement.closing_minor,
+        status=TransactionStatus.REVIEW.value,
+        review_reason="",
+    )
+
+
+def _plan_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]) -> dict[bytes, int] | ReviewReason:
+    """Return how much of a transaction belongs to each of the orders that it names, or why that is doubtful."""
+    recorded = {thread_id: _list_recorded(order, row) for thread_id, order in orders.items()}
+    if any(recorded.values()):  # before a restore from backup
+        shares = {thread_id: sum(amounts) for thread_id, amounts in recorded.items() if sum(amounts)}
+        return shares if sum(shares.values()) == row.amount_minor else ReviewReason.POSSIBLE_DUPLICATE
+    if len(orders) > 1:
+        shares = {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
+        is_exact = all(shares.values()) and sum(shares.values()) == row.amount_minor
+        has_currency = all(order.currency == row.currency for order in orders.values())
+        return shares if is_exact and has_currency else ReviewReason.SEVERAL_ORDERS
+    ((thread_id, order),) = orders.items()
+    payments = [payment for payment in order.payments if payment.currency == row.currency]
+    is_own_currency = row.currency == order.currency
+    balance_minor = order.balance_due_minor if is_own_currency else -order.foreign_balances.get(row.currency, 0)
+    by_hand = [payment.amount_minor for payment in payments if not payment.payment_id]
+    if row.amount_minor in by_hand or (row.amount_minor > max(balance_minor, 0) and sum(by_hand) > 0):
+        return ReviewReason.RECORDED_BY_HAND
+    if row.amount_minor < 0:
+        imported = [payment.amount_minor for payment in payments if payment.payment_id.startswith(PAYMENT_ID_PREFIX)]
+        is_expected = -row.amount_minor in imported if row.is_reversal else row.amount_minor == balance_minor
+        if not is_expected:
+            return ReviewReason.UNEXPECTED_DEBIT
+    return {thread_id: row.amount_minor}

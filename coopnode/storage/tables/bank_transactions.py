@@ -1,0 +1,110 @@
+"""Transactions imported from the member's bank statements, and the orders to which they are allocated."""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import NamedTuple
+
+
+class BankTransactionRow(NamedTuple):
+    """A credit, or a debit that may concern an order."""
+
+    id: str
+    booked_on: str
+    """An ISO 8601 date."""
+    amount_minor: int
+    """Negative for a debit."""
+    currency: str
+    remittance: str
+    name: str
+    iban: str
+    bank_reference: str
+    is_reversal: bool
+    format: str
+    account: str
+    closing_minor: int | None
+    """The closing balance of the statement that it was imported from."""
+    status: str
+    review_reason: str
+
+
+class BankAllocationRow(NamedTuple):
+    """A part of a transaction that is recorded on an order. Undoing it adds another with the opposite sign."""
+
+    transaction_id: str
+    number: int
+    """Counts the transaction's allocations from 0."""
+    thread_id: bytes
+    amount_minor: int
+    outcome: str
+
+
+class BankTransactionTable:
+    """Access to the `bank_transactions` and `bank_allocations` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def add(self, row: BankTransactionRow) -> None:
+        """Insert a transaction."""
+        self._db.execute(
+            "INSERT INTO bank_transactions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            (*row[:8], int(row.is_reversal), *row[9:]),
+        )
+
+    def get(self, transaction_id: str) -> BankTransactionRow | None:
+        """Return a transaction, or None."""
+        row = self._db.execute("SELECT * FROM bank_transactions WHERE id = ?", (transaction_id,)).fetchone()
+        return None if row is None else _parse_row(row)
+
+    def set_status(self, transaction_id: str, status: str, review_reason: str = "") -> None:
+        """Change a transaction's status."""
+        self._db.execute(
+            "UPDATE bank_transactions SET status = ?, review_reason = ? WHERE id = ?",
+            (status, review_reason, transaction_id),
+        )
+
+    def list_between(self, first_day: str, last_day: str) -> list[BankTransactionRow]:
+        """Return the transactions booked between two ISO 8601 dates, inclusive."""
+        rows = self._db.execute(
+            "SELECT * FROM bank_transactions WHERE booked_on BETWEEN ? AND ? ORDER BY booked_on, id",
+            (first_day, last_day),
+        )
+        return [_parse_row(row) for row in rows]
+
+    def list_by_status(self, status: str, limit: int, offset: int) -> list[BankTransactionRow]:
+        """Return the transactions with a status, newest first."""
+        rows = self._db.execute(
+            "SELECT * FROM bank_transactions WHERE status = ? ORDER BY booked_on DESC, id LIMIT ? OFFSET ?",
+            (status, limit, offset),
+        )
+        return [_parse_row(row) for row in rows]
+
+    def list_by_review_reason(self, status: str, review_reason: str, limit: int) -> list[BankTransactionRow]:
+        """Return transactions oldest first, with a day's credits before its debits, which may reverse them."""
+        rows = self._db.execute(
+            "SELECT * FROM bank_transactions WHERE status = ? AND review_reason = ?"
+            " ORDER BY booked_on, amount_minor < 0, id LIMIT ?",
+            (status, review_reason, limit),
+        )
+        return [_parse_row(row) for row in rows]
+
+    def count_by_status(self) -> dict[str, int]:
+        """Return the number of transactions for each status that occurs."""
+        return dict(self._db.execute("SELECT status, count(*) FROM bank_transactions GROUP BY status").fetchall())
+
+    def add_allocation(self, row: BankAllocationRow) -> None:
+        """Insert an allocation."""
+        self._db.execute("INSERT INTO bank_allocations VALUES (?, ?, ?, ?, ?)", tuple(row))
+
+    def list_allocations(self, transaction_id: str) -> list[BankAllocationRow]:
+        """Return a transaction's allocations, oldest first."""
+        rows = self._db.execute(
+            "SELECT * FROM bank_allocations WHERE transaction_id = ? ORDER BY number", (transaction_id,)
+        )
+        return [BankAllocationRow(*row) for row in rows]
+
+
+def _parse_row(values: sqlite3.Row) -> BankTransactionRow:
+    row = BankTransactionRow(*values)
+    return row._replace(is_reversal=bool(row.is_reversal))
