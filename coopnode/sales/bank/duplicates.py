@@ -80,7 +80,7 @@ def _is_other_account(entry: BankTransactionRow, row: BankTransactionRow) -> boo
 def _is_same(entry: IncomingRow, row: BankTransactionRow) -> bool:
     """Return False if the bank's IDs differ or, without IDs, if the entry's statement continues the stored one.
 
-    Neither proves a second transfer: some banks number the entries of each export anew.
+    Neither proves a second transfer: some banks renumber the entries in each export.
     """
     new, opening_minor = entry
     if new.format == row.format and new.bank_reference and row.bank_reference:

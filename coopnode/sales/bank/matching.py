@@ -158,7 +158,8 @@ def _record(
         max(0, min(noon_ms, mailbox.context.env.now_ms())),
     )
     if is_refund:
-        recording.record_refund(mailbox, thread_id, reported)
+        # The debit may be an unmarked reversal, and a discount could not be undone by reopening it.
+        recording.record_refund(mailbox, thread_id, reported, keep_price=True)
         return REFUNDED
     outcome = recording.record_payment(mailbox, thread_id, reported, order)
     return REVERSED if amount_minor < 0 else outcome.value

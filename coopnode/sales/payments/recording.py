@@ -77,9 +77,16 @@ def record_payment(
     return PaymentOutcome.PARTIAL if order.balance_due_minor else PaymentOutcome.PAID
 
 
-def record_refund(mailbox: MessageBox, thread_id: bytes, refund: ReportedTransaction) -> bool:
-    """Record money paid back to the buyer, and return whether it was new. Raises as `record_payment` does."""
-    return _record(mailbox, thread_id, load_sale(mailbox, thread_id), OrderEventKind.REFUND, refund)
+def record_refund(
+    mailbox: MessageBox, thread_id: bytes, refund: ReportedTransaction, *, keep_price: bool = False
+) -> bool:
+    """Record money paid back to the buyer, and return whether it was new. Raises as `record_payment` does.
+
+    With *keep_price*, the buyer owes again what was not due back; see `discount_refund`.
+    """
+    return _record(
+        mailbox, thread_id, load_sale(mailbox, thread_id), OrderEventKind.REFUND, refund, keep_price=keep_price
+    )
 
 
 def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
@@ -115,7 +122,13 @@ def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, re
 
 
 def _record(
-    mailbox: MessageBox, thread_id: bytes, order: OrderState, kind: OrderEventKind, transaction: ReportedTransaction
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    kind: OrderEventKind,
+    transaction: ReportedTransaction,
+    *,
+    keep_price: bool = False,
 ) -> bool:
     if transaction.payment_id and payments.has_payment(order, transaction.payment_id):
         return False
@@ -129,7 +142,7 @@ def _record(
         body["currency"] = transaction.currency
     if transaction.paid_ms is not None:
         body["paid_ms"] = transaction.paid_ms
-    if kind is OrderEventKind.REFUND:
+    if kind is OrderEventKind.REFUND and not keep_price:
         discount_refund(mailbox, thread_id, order, body)
     send_seller_event(mailbox, thread_id, order, body)
     return True

@@ -118,6 +118,16 @@ def test_payment_for_a_canceled_order_is_due_back_until_its_refund_is_imported(s
     assert get_state(shop, order) == ("refunded", 0)
 
 
+def test_assigned_debit_does_not_lower_the_price(shop: OrderEnvironment) -> None:
+    order, reference = buy(shop)
+    import_files(shop, to_camt((950, reference), (-300, reference)))
+    (transaction,) = list_transactions(shop)
+    assign(shop, transaction, order)
+    assert get_state(shop, order) == ("partly_paid", 300)
+    shop.post.execute("anna", rpc(ReopenBankTransaction), transaction=transaction["id"])
+    assert get_state(shop, order) == ("paid", 0)
+
+
 def test_reversal_reopens_the_order_and_other_debits_are_asked_about(shop: OrderEnvironment) -> None:
     order, reference = buy(shop)
     entries = camt_entry(-950, reference, more=REVERSAL), camt_entry(950, reference)
