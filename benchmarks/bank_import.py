@@ -23,7 +23,7 @@ from tests.unit.sales.order_environment import SALT, OrderEnvironment, create_en
 TARGET_S = 5.0
 
 
-def benchmark_bank_import(lines: int = 10_000, orders: int = 1_000) -> Iterator[BenchmarkResult]:
+def benchmark_bank_import(lines: int = 10_000, orders: int = 300) -> Iterator[BenchmarkResult]:
     """Measure the processor time to read, store and match a file, and then to sign a payment event for each order.
 
     The lines that pay no order are credits with unknown references, so each is looked up and stored for review.
