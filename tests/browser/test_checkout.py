@@ -189,7 +189,9 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
 
 def _known_discounts(tx: Transaction, reader: RunningNode, seller: RunningNode) -> list[object]:
     """Return the discounts of *seller* that *reader* has replicated."""
-    return list(PriceList(tx, reader.node.context, seller.node.context.member_id).list_discounts(b""))
+    return list(
+        PriceList(tx, reader.node.context, seller.node.context.member_id).list_discounts(reader.node.context.member_id)
+    )
 
 
 def _has_invoice(shop: RunningNode, thread_id: bytes) -> bool:
