@@ -13,7 +13,8 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.sales.schemas import AmendmentSchema
-from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/orders/{order}/edit"
 
