@@ -332,6 +332,9 @@ class SimulatedMarket:
         if self.net[name].context.database.read(lambda tx: tx.pending_edits.count()):
             return
         stock, before = {sku: self.get_stock(name)[sku] for sku in INITIAL_STOCK}, self.count_sold()
+        reservations = self.net[name].context.database.read(lambda tx: _read_reservations(tx, 0))
+        if any(deducted < before[name, sku] for sku, _, deducted in reservations):
+            return  # the deduction for a sale is still deferred, so the stock says nothing about the supply
         self.net.stop(name)
         self.net.restore(name, f"backup of {name}")
         self.net.clock.tick()
