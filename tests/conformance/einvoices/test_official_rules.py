@@ -8,6 +8,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import pypdf
+import pytest
 
 from tests.conformance.einvoices import generator, schematron
 
@@ -30,6 +31,7 @@ FEATURES = (
 )
 
 
+@pytest.mark.timeout(900)
 def test_generated_documents_pass_en16931(tmp_path: Path) -> None:
     generated = generator.generate_documents(tmp_path, ORDER_COUNT)
     assert generated.invoiced_orders >= 0.85 * ORDER_COUNT, generated.refusals
