@@ -107,7 +107,7 @@ class FeedTable:
     def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
         """Return (collection, key) for records that a feed imported earlier but that its current import lacks."""
         missing: list[tuple[str, bytes]] = []
-        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records").fetchall():
+        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records ORDER BY 1").fetchall():
             rows = self._db.execute(
                 "SELECT key FROM feed_records WHERE feed = ? AND collection = ?"
                 " AND key NOT IN (SELECT key FROM draft_edits WHERE collection = ?) ORDER BY key",
