@@ -138,6 +138,7 @@ def _build_entry(entry: Element, details: list[Element], amount_minor: int, curr
         _find_text(detail, f"RltdPties/{party}Acct/Id/IBAN"),
         _find_text(detail, "Refs/AcctSvcrRef") or _find_text(entry, "AcctSvcrRef"),
         is_reversal,
+        is_batch=len(details) > 1,
     )
 
 

@@ -26,6 +26,8 @@ from coopnode.sales.payments.references import find_payment_references
 DATE_ORDERS = ("dmy", "mdy", "ymd")
 _DELIMITERS = ";,\t|"
 _MAX_PREAMBLE_ROWS = 40
+_MAX_AMOUNT_CHARS = 64
+"""Stripping the signs from a longer text could take quadratic time."""
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
@@ -258,6 +260,8 @@ def _parse_sign(mark: str) -> int:
 
 def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
     """Parse "-1.234,50", "1,234.50-", "(12.00)", "12,00 S" or "€12.00" into minor units."""
+    if len(text) > _MAX_AMOUNT_CHARS:
+        raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
     is_negative = not set(_SIGN_MARK.findall(text)).isdisjoint({"-", "−", "–", "(", "DR", "D", "S"})
     symbols = {"EUR": "€", "GBP": "£"}.get(currency, "$" if currency.endswith("D") else "")
     digits = re.sub(

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import date
 from functools import lru_cache
 
+from coopnode.sales.bank.models import BankStatement
 from coopnode.sales.payments.references import find_payment_references
 from coopnode.storage.tables.bank_transactions import BankTransactionRow
 
@@ -23,6 +24,28 @@ _MAX_COMPARISONS = 200
 
 IncomingRow = tuple[BankTransactionRow, int | None]
 """An entry, with the opening balance of its statement."""
+
+
+def split_into_series(statements: Iterable[BankStatement]) -> list[list[BankStatement]]:
+    """Group a file's statements into series in which each opens with the closing balance of the one before.
+
+    The statements of one series cannot overlap. Different series can, like separate files.
+    """
+    result: list[list[BankStatement]] = []
+    latest: dict[tuple[str, str, str], list[BankStatement]] = {}
+    for statement in statements:
+        key = statement.format, statement.account, statement.currency
+        last = latest[key][-1] if key in latest else None
+        # A statement that ends with its opening balance proves nothing: the next one may repeat it.
+        if (
+            last is None
+            or last.closing_minor is None
+            or not statement.opening_minor == last.closing_minor != last.opening_minor
+        ):
+            latest[key] = []
+            result.append(latest[key])
+        latest[key].append(statement)
+    return result
 
 
 def find_duplicates(incoming: Sequence[IncomingRow], stored: Iterable[BankTransactionRow]) -> tuple[set[int], set[int]]:

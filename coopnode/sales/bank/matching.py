@@ -41,6 +41,7 @@ class ReviewReason(StrEnum):
     POSSIBLE_DUPLICATE = "possible_duplicate"
     RECORDED_BY_HAND = "recorded_by_hand"
     SEVERAL_ORDERS = "several_orders"
+    BATCH = "batch"
     UNEXPECTED_DEBIT = "unexpected_debit"
     NOT_RECORDED = "not_recorded"
     REMAINDER = "remainder"
@@ -52,14 +53,20 @@ def store_new_entries(tx: Transaction, statements: Sequence[BankStatement]) -> t
 
     Returns the new transactions and the number of duplicates. Those that name an order are queued for recording.
     """
-    incoming = [
-        (_build_row(statement, entry), statement.opening_minor)
+    results = [_store_series(tx, series) for series in duplicates.split_into_series(statements)]
+    return [row for rows, _ in results for row in rows], sum(duplicate_count for _, duplicate_count in results)
+
+
+def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple[list[BankTransactionRow], int]:
+    entries = [
+        (statement, entry)
         for statement in statements
         for entry in statement.entries
         if entry.amount_minor > 0 or (entry.amount_minor < 0 and (entry.is_reversal or find_sales(tx, entry.text)))
     ]
-    if not incoming:
+    if not entries:
         return [], 0
+    incoming = [(_build_row(statement, entry), statement.opening_minor) for statement, entry in entries]
     first, last = (date.fromisoformat(pick(row.booked_on for row, _ in incoming)) for pick in (min, max))
     margin = timedelta(days=duplicates.MAX_DATE_SHIFT_DAYS)
     stored = tx.bank_transactions.list_between(
@@ -79,6 +86,8 @@ def store_new_entries(tx: Transaction, statements: Sequence[BankStatement]) -> t
         )
         if index in possible:
             reason = ReviewReason.POSSIBLE_DUPLICATE
+        elif entries[index][1].is_batch:
+            reason = ReviewReason.BATCH
         else:
             reason = ReviewReason.QUEUED if find_sales(tx, row.remittance) else ReviewReason.NO_REFERENCE
         rows.append(

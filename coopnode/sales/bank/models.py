@@ -32,6 +32,8 @@ class StatementEntry(Struct, frozen=True):
     bank_reference: str = ""
     """The bank's ID of the entry. It is comparable only between files of the same format."""
     is_reversal: bool = False
+    is_batch: bool = False
+    """Whether it combines several transactions whose amounts the file does not give."""
 
 
 class BankStatement(Struct, frozen=True):

@@ -12,6 +12,7 @@ from coopnode.sales.bank.models import BankStatement
 
 MAX_FILE_BYTES = 20 * 1024 * 1024
 _MT940_BALANCE = re.compile(r"^:60[FM]?:", re.MULTILINE)
+_CSV_SYNTAX = re.compile(r'[;,\t|"]')
 
 
 def read_statements(data: bytes, layout: CsvLayout) -> list[BankStatement]:
@@ -31,13 +32,19 @@ def read_statements(data: bytes, layout: CsvLayout) -> list[BankStatement]:
         text = _decode(data)
         if text.lstrip().startswith("<"):
             return read_camt(data)
-        if ":20:" in text and _MT940_BALANCE.search(text):
+        if _is_mt940(text):
             from coopnode.sales.bank.mt940_reader import read_mt940
 
             return read_mt940(text)
         return [read_csv(text, layout)]
     except ParseError as error:
         raise InvalidInputError("This file cannot be read as a bank statement: {reason}.", reason=error) from error
+
+
+def _is_mt940(text: str) -> bool:
+    """Check the preamble too, because a payer can write a whole statement into a CSV file's remittance text."""
+    preamble, tag, _ = text.partition(":20:")
+    return bool(tag) and not _CSV_SYNTAX.search(preamble) and _MT940_BALANCE.search(text) is not None
 
 
 def _decode(data: bytes) -> str:

@@ -37,6 +37,7 @@ _EXPLANATIONS: dict[str, Message] = {
         "The order has an amount that was entered by hand. Ignore this transaction if it is the same money."
     ),
     ReviewReason.SEVERAL_ORDERS: Message("It names several orders but differs from their total. Assign it in parts."),
+    ReviewReason.BATCH: Message("The bank has combined several transfers without their amounts. Assign it in parts."),
     ReviewReason.UNEXPECTED_DEBIT: Message("This debit matches neither an imported payment nor a refund that is due."),
     ReviewReason.NOT_RECORDED: Message("The order did not accept it. Assign it to try again and see why."),
     ReviewReason.REMAINDER: Message("Part of it is not assigned yet."),

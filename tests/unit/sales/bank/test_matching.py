@@ -292,3 +292,26 @@ def test_orders_recognize_their_payments_after_the_import_history_is_lost(shop: 
     transaction = next(item for item in list_transactions(shop) if item["amount"]["minor"] == 500)
     assert assign(shop, transaction, second)["allocations"][0]["outcome"] == "duplicate"
     assert (get_state(shop, first), get_state(shop, second)) == (("paid", 0), ("refund_due", -500))
+
+
+def test_overlapping_statements_in_one_file_credit_once(shop: OrderEnvironment) -> None:
+    order, reference = buy(shop)
+    first, later = camt_entry(100, reference), camt_entry(200, reference, day="2027-01-15")
+    counts = import_files(shop, camt(first, balances=(0, 100)), camt(first, later, balances=(0, 300)))
+    assert (counts["matched"], counts.get("duplicate")) == (2, 1)
+    assert get_state(shop, order) == ("partly_paid", 650)
+
+
+def test_identical_transfers_on_the_pages_of_one_statement_all_count(shop: OrderEnvironment) -> None:
+    order, reference = buy(shop)
+    pages = [camt(camt_entry(100, reference), balances=(minor, minor + 100)) for minor in (0, 100, 200)]
+    assert import_files(shop, *pages)["matched"] == 3
+    assert import_files(shop, *pages) == {"duplicate": 3}
+    assert get_state(shop, order) == ("partly_paid", 650)
+
+
+def test_batch_without_amounts_is_not_credited_to_the_one_order_it_names(shop: OrderEnvironment) -> None:
+    order, reference = buy(shop)
+    other = "<TxDtls><RmtInf><Ustrd>Donation</Ustrd></RmtInf></TxDtls></NtryDtls>"
+    assert import_files(shop, camt(camt_entry(50_000, reference).replace("</NtryDtls>", other))) == {"review": 1}
+    assert get_state(shop, order) == ("unpaid", 950)

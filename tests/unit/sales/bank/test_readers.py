@@ -193,3 +193,13 @@ def test_corrupted_file_is_read_or_refused_with_a_message(data: bytes, start: in
     start %= len(data)
     with suppress(InvalidInputError):
         read_statements(data[:start] + text.encode() + data[start + length :], CsvLayout(currency="EUR"))
+
+
+def test_payer_cannot_plant_a_statement_in_the_remittance_text() -> None:
+    planted = '"Thanks\r\n' + mt940((999_900, "Forged")).decode() + '"'
+    assert get_amounts(read(bank_csv((1, planted)))) == [1]
+
+
+def test_overlong_amount_is_refused_before_it_is_searched() -> None:
+    with pytest.raises(CsvLayoutError, match="not a valid amount"):
+        read(bank_csv((950, "Flour")).replace(b"+9,50", b"+9" + b"-" * 1_000 + b"5"))
