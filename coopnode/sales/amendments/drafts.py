@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
@@ -13,6 +14,7 @@ from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import EventBody, OrderState, get_price
+from coopnode.protocol.orders.quantities import add_quantities
 from coopnode.protocol.orders.totals import PricedLine, compute_total, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 
@@ -98,13 +100,17 @@ def price_with_allowance(line: PricedLine, amount_minor: int) -> Json:
 def build_refund_discount(order: OrderState, refund: EventBody) -> Json | None:
     """Return the amendment that keeps a `refund` event from leaving the buyer in debt, or None if none is needed.
 
-    Deposits are never discounted. Raises ProtocolError if the order would reject the refund.
+    Requested returns count as received, so that they are not refunded again when they arrive. Deposits are never
+    discounted. Raises ProtocolError if the order would reject the refund.
     """
-    refunded = reducer.validate_event(order, OrderSide.SELLER, refund)
-    debt_minor = refunded.balance_due_minor - max(order.balance_due_minor, 0)
+    expected = add_quantities(order, "returned", {number: line.returning for number, line in enumerate(order.lines)})
+    refunded = reducer.validate_event(expected, OrderSide.SELLER, refund)
+    debt_minor = refunded.balance_due_minor - max(expected.balance_due_minor, 0)
     if debt_minor <= 0 or not order.number:
         return None
-    return build_event(order, add_discount(order, min(debt_minor, get_max_discount_minor(order))))
+    draft = add_discount(expected, min(debt_minor, get_max_discount_minor(expected)))
+    lines = tuple(replace(line, quoted=new.quoted) for line, new in zip(order.lines, draft.lines, strict=True))
+    return build_event(order, replace(draft, lines=lines))
 
 
 def _get_goods(order: OrderState, sku: str) -> dict[int, PricedLine]:

@@ -232,3 +232,16 @@ def test_invalid_changes_are_explained(shop: OrderEnvironment) -> None:
 )
 def test_notification_has_a_text(side: str, kind: str) -> None:
     assert "2027-1" in descriptions.format_notification(kind, side, number="2027-1", name="Mill")
+
+
+@pytest.mark.parametrize(("refund_minor", "total_minor"), [(1_190, 1_190), (1_390, 990)])
+def test_refund_for_a_requested_return_is_not_due_again(
+    shop: OrderEnvironment, refund_minor: int, total_minor: int
+) -> None:
+    order = pick_up(shop, ("PAN", 2))
+    for action in ("confirm_payment", "shipment"):
+        shop.send_event("anna", order, action)
+    shop.send_event("bert", order, "request_return", lines=[[0, 1]])
+    shop.send_event("anna", order, "refund", amount_minor=refund_minor)
+    view = shop.send_event("anna", order, "receive_return", lines=[[0, 1]])
+    assert (view["total"]["minor"], view["balance_due"]["minor"]) == (total_minor, 0)
