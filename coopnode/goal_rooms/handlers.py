@@ -194,7 +194,7 @@ def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: d
 # Receiving
 
 
-def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
+def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
     """Reject a direct message about a goal room if it is malformed or not from one member's node to another's."""
     if len(message.recipients) != 1 or message.author[-1] or message.recipients[0][-1]:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "room entries must go from one member's node to another's")
@@ -208,6 +208,13 @@ def _validate_message(message: DirectMessage, _: DirectMessage | None) -> None:
             "erase": validation.boolean,
         },
     )
+    # Thread IDs are predictable, and erasing a room deletes its threads.
+    if first is not None and (first.kind, first.author, first.body.get("room")) != (
+        ROOM_ENTRY_KIND,
+        message.author,
+        message.body["room"],
+    ):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "this thread belongs to another sender or room")
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:

@@ -584,7 +584,8 @@ CREATE TABLE room_erasure_requests (
     PRIMARY KEY (room, member_id)
 ) STRICT, WITHOUT ROWID;
 CREATE TABLE erased_rooms (
-    room BLOB PRIMARY KEY
+    room BLOB PRIMARY KEY,
+    guest_opened_ms INTEGER  -- when a guest of this node opened it, for the hourly quota
 ) STRICT, WITHOUT ROWID;
 
 -- Guests who take part in a goal room through this node.

@@ -277,11 +277,11 @@ class GoalRoomTable:
         return [RoomSummaryRow(*row) for row in rows]
 
     def count_guest_rooms(self, since_ms: int) -> int:
-        """Return the number of goal rooms that this node's guests have opened since *since_ms*."""
+        """Return the number of goal rooms that this node's guests have opened since *since_ms*, even if erased."""
         row = self._db.execute(
-            "SELECT count(*) FROM room_seats JOIN rooms USING (room)"
-            " WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
-            (since_ms,),
+            "SELECT count(*) + (SELECT count(*) FROM erased_rooms WHERE guest_opened_ms >= ?)"
+            " FROM room_seats JOIN rooms USING (room) WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
+            (since_ms, since_ms),
         ).fetchone()
         return int(row[0])
 
@@ -343,10 +343,14 @@ class GoalRoomTable:
 
     def erase_room(self, room_id: bytes) -> None:
         """Delete a room like `delete_room`, and leave a tombstone so that it is never stored again."""
+        self._db.execute(
+            "INSERT OR IGNORE INTO erased_rooms VALUES (?, (SELECT received_ms FROM room_seats JOIN rooms USING (room)"
+            " WHERE room = ? AND seat <> 0 AND role = 'buyer'))",
+            (room_id, room_id),
+        )
         self.delete_room(room_id)
         for table in ("room_threads", "room_erasure_requests"):
             self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
-        self._db.execute("INSERT OR IGNORE INTO erased_rooms VALUES (?)", (room_id,))
 
     def is_erased(self, room_id: bytes) -> bool:
         """Return whether a room was erased."""

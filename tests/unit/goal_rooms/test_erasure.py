@@ -11,10 +11,10 @@ import pytest
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import guest_links, guests
+from coopnode.goal_rooms import guest_links, guests, handlers
 from coopnode.goal_rooms.rpc_schemas import EraseRoomGuest
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
@@ -117,3 +117,28 @@ def test_guest_rooms_expire_and_members_rooms_do_not(rooms: RoomEnvironment) -> 
     for days, expected in ((29, [3, 3, 3]), (2, [0, 3, 3]), (148, [0, 3, 3]), (2, [0, 0, 3])):
         pass_days(rooms, days)
         assert [len(list_holders(rooms, room)) for room in (closed, idle, own)] == expected
+
+
+def test_erased_room_still_counts_toward_the_hourly_quota(rooms: RoomEnvironment) -> None:
+    rooms.post.execute("bakery", rpc(EraseRoomGuest), room=open_guest_room(rooms)["room"], guest=TYPED[0])
+    counts = [rooms.net[name].context.database.read(lambda tx: tx.goal_rooms.count_guest_rooms(0)) for name in NAMES]
+    assert counts == [1, 0, 0]
+
+
+def test_erased_room_cannot_be_used_to_delete_the_thread_of_another(rooms: RoomEnvironment) -> None:
+    erased, room = open_guest_room(rooms), rooms.open_room("bakery", "solar", "heat")
+    rooms.post.execute("bakery", guests.erase_by_token, token=erased["access_token"])
+    bakery, heat = rooms.net["bakery"].member_id, rooms.net["heat"].member_id
+
+    def intrude(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        mailbox, body = MessageBox(tx, context), {"room": bytes.fromhex(erased["room"]), "erase": True}
+        thread_id = handlers.derive_thread_id(bytes.fromhex(room), bakery, heat, context.env.now_ms())
+        mailbox.send("room", body, thread_id=thread_id, to=[make_party_id(heat)])
+        return None, mailbox.post_commit
+
+    with pytest.MonkeyPatch.context() as patch:  # so that the message does not claim to start the thread
+        patch.setattr(DirectMessage, "starts_thread", property(lambda m: m.number == 0 and "erase" not in m.body))
+        rooms.post.execute("solar", intrude)
+    rooms.net.offline.add("solar")
+    rooms.perform("bakery", room, "comment", {"text": "Still there?"})
+    assert rooms.get_entry_ids("heat", room) == rooms.get_entry_ids("bakery", room)
