@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
@@ -16,7 +16,7 @@ from coopnode.governance.offices import is_office_holder
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, get_party_member_id
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind, MandateState
 from coopnode.sales.bank import pain
@@ -36,6 +36,7 @@ from coopnode.treasury.rpc_schemas import (
 
 CURRENCY = "EUR"
 """SEPA direct debits exist only in euros."""
+_MAX_THREADS_PER_PAIR = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,12 +66,20 @@ class MandateThread:
 
 
 def load_mandate(mailbox: MessageBox, treasurer_id: bytes, member_id: bytes) -> MandateThread | None:
-    """Return the thread between a treasurer and a member, one of whom is this node's, or None."""
-    thread_id = mailbox.tx.meta.get(_get_index_key(treasurer_id, member_id))
-    if thread_id is None or (first := (thread := mailbox.load_thread(thread_id)).first_message) is None:
+    """Return the latest thread between a treasurer and a member, one of whom is this node's, or None.
+
+    It includes the debits of their earlier threads, so that no month is collected again.
+    """
+    threads = []
+    for thread_id in _list_thread_ids(mailbox, _get_index_key(treasurer_id, member_id)):
+        if (first := (thread := mailbox.load_thread(thread_id)).first_message) is not None:
+            sides = thread.by_author[first.author], thread.by_author.get(first.recipients[0], ())
+            threads.append(MandateThread(thread_id, mandates.reduce_mandate(*sides), thread.has_gaps))
+    if not threads:
         return None
-    state = mandates.reduce_mandate(thread.by_author[first.author], thread.by_author.get(first.recipients[0], ()))
-    return MandateThread(thread_id, state, thread.has_gaps)
+    debits = tuple(debit for item in threads for debit in item.state.debits)
+    months = frozenset(month for item in threads for month in item.state.debited_months)
+    return replace(threads[-1], state=replace(threads[-1].state, debits=debits, debited_months=months))
 
 
 def list_member_threads(mailbox: MessageBox) -> list[MandateThread]:
@@ -197,16 +206,21 @@ def _get_index_key(treasurer_id: bytes, member_id: bytes) -> str:
     return f"mandate/{treasurer_id.hex()}/{member_id.hex()}"
 
 
+def _list_thread_ids(mailbox: MessageBox, key: str) -> list[bytes]:
+    packed = mailbox.tx.meta.get(key) or b""
+    return [packed[start : start + THREAD_ID_BYTES] for start in range(0, len(packed), THREAD_ID_BYTES)]
+
+
 def _index_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Remember a pair's thread. If a restore from backup has led to two, both sides use the later one."""
+    """Remember a pair's threads, oldest first. There are several only after a restore from backup."""
     first = mailbox.load_thread(thread_id).first_message
     if first is None or first.kind != MANDATE:
         return
     key = _get_index_key(first.member_id, get_party_member_id(first.recipients[0]))
-    indexed_id = mailbox.tx.meta.get(key)
-    indexed = None if indexed_id is None else mailbox.load_thread(indexed_id).first_message
-    if indexed is None or (indexed.sent_at_ms, indexed.thread_id) < (first.sent_at_ms, thread_id):
-        mailbox.tx.meta.set(key, thread_id)
+    if thread_id not in (known_ids := _list_thread_ids(mailbox, key)):
+        firsts = filter(None, [first, *(mailbox.load_thread(known_id).first_message for known_id in known_ids)])
+        latest = sorted((message.sent_at_ms, message.thread_id) for message in firsts)[-_MAX_THREADS_PER_PAIR:]
+        mailbox.tx.meta.set(key, b"".join(item for _, item in latest))
 
 
 HANDLERS = {MANDATE: MessageHandler(mandates.check_message, _index_thread, lambda _: None, lambda _: True)}

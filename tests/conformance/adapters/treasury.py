@@ -1,9 +1,10 @@
-"""Vector adapters for countersignatures and account reconciliation."""
+"""Vector adapters for countersignatures, account reconciliation and mandates."""
 
 from __future__ import annotations
 
 from coopnode.protocol.catalog import countersignatures, records
-from coopnode.protocol.treasury import sales_reports
+from coopnode.protocol.messaging.messages import decode_direct_message
+from coopnode.protocol.treasury import mandates, sales_reports
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 
@@ -44,4 +45,21 @@ def op_accounts(inputs: VectorInput) -> VectorOutput:
         "discrepancies": [
             [item.month, item.currency, item.seller.hex(), item.buyer.hex()] for item in reconciled.discrepancies
         ],
+    }
+
+
+def op_mandate(inputs: VectorInput) -> VectorOutput:
+    messages = [decode_direct_message(unhex(data)) for data in inputs["messages"]]
+    first = None
+    for message in messages:
+        mandates.check_message(message, first)
+        first = message if message.starts_thread else first
+    assert first is not None
+    messages.sort(key=lambda message: message.number)
+    sides = ([item for item in messages if item.author == party] for party in (first.author, first.recipients[0]))
+    state = mandates.reduce_mandate(*sides)
+    return {
+        "mandate_id": state.mandate_id,
+        "iban": None if state.grant is None else state.grant.body["iban"],
+        "debited_months": sorted(state.debited_months),
     }

@@ -1,11 +1,25 @@
-"""Reference for countersignatures and account reconciliation (protocol/spec/treasury.md)."""
+"""Reference for countersignatures, account reconciliation and mandates (protocol/spec/treasury.md)."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from typing import Any
 
-from tests.conformance.reference.encoding import VectorInput, VectorOutput, decode_canonical, sha256, unhex
+from tests.conformance.reference.encoding import (
+    Validator,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    check_fields,
+    decode_canonical,
+    integer,
+    one_of,
+    require,
+    sha256,
+    text_field,
+    unhex,
+)
+from tests.conformance.reference.messaging import parse_message
 
 MAX_RECORD_BYTES = 16_384
 
@@ -85,3 +99,60 @@ NO_REPORTS = {
     **dict.fromkeys(("shares_sold", "shares_bought", "goods"), 0),
     **{name: [0, 0] for name in ("billed_sales", "billed_purchases")},
 }
+
+
+NAME, REFERENCE, MONTH = text_field(1, 280), text_field(1, 35), integer(0, 999912)
+MANDATE_EVENTS: dict[str, dict[str, Validator]] = {
+    "request": {"creditor_name": NAME, "creditor_id": REFERENCE},
+    "debit": {
+        "month": MONTH,
+        "amount_minor": integer(1, 10**15),
+        "due_ms": integer(0, 2**45),
+        "mandate_id": REFERENCE,
+        "file_id": REFERENCE,
+    },
+    "grant": {
+        "creditor_id": REFERENCE,
+        "name": NAME,
+        "iban": text_field(15, 34),
+        "bic": text_field(0, 11),
+        "debited_months": array_of(0, 1000, MONTH),
+    },
+    "revoke": {},
+}
+
+
+def op_mandate(inputs: VectorInput) -> VectorOutput:
+    messages = [parse_message(unhex(data)) for data in inputs["messages"]]
+    events_by_party: dict[bytes, tuple[str, ...]] = {}
+    for message in messages:
+        parties = {message["author"], *message["to"]}
+        require(len(parties) == 2 and parties >= set(events_by_party), "not_a_party")
+        require(message["number"] < 1000, "quota")
+        allowed = events_by_party.get(message["author"], tuple(MANDATE_EVENTS))
+        if (message["number"], message["read"]) == (0, [0]):
+            allowed = ("request",)
+            events_by_party = {message["author"]: ("request", "debit"), message["to"][0]: ("grant", "revoke")}
+        check_fields(message["body"], {"event": one_of(*allowed)}, allow_unknown=True)
+        check_fields(message["body"], MANDATE_EVENTS[message["body"]["event"]], allow_unknown=True)
+    creditor, grant, months = None, None, set()
+    for message in sorted(messages, key=lambda item: item["number"]):
+        body = message["body"]
+        if body["event"] not in events_by_party.get(message["author"], ()):
+            continue
+        if body["event"] == "request":
+            creditor = body["creditor_id"]
+        elif body["event"] == "debit":
+            months.add(body["month"])
+        elif body["event"] == "grant":
+            grant = message
+            months.update(body["debited_months"])
+        else:
+            grant = None
+    if grant is None or grant["body"]["creditor_id"] != creditor:
+        return {"mandate_id": "", "iban": None, "debited_months": sorted(months)}
+    return {
+        "mandate_id": grant["id"][:12].hex().upper(),
+        "iban": grant["body"]["iban"],
+        "debited_months": sorted(months),
+    }

@@ -100,8 +100,8 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "packets": ("messaging.md 3, 4, 6", "encryption and packets", messaging.build_envelope_vectors),
     "orders": ("orders.md", "order events and totals", orders.build_order_vectors),
     "treasury": (
-        "catalog.md 1.10.1; treasury.md 2",
-        "countersigning and account reconciliation",
+        "catalog.md 1.10.1; treasury.md 2, 8",
+        "countersigning, account reconciliation and direct debit mandates",
         treasury.build_treasury_vectors,
     ),
     "goal_rooms": ("goal-rooms.md", "goal rooms and testimonials", goal_rooms.build_goal_room_vectors),

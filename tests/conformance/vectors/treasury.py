@@ -1,13 +1,15 @@
-"""Vectors for account reconciliation and witness countersignatures (protocol/spec/treasury.md)."""
+"""Vectors for account reconciliation, witness countersignatures and mandates (protocol/spec/treasury.md)."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from coopnode.protocol.catalog import countersignatures as catalog_countersignatures
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, GroupBuyFees, SalesTotal
 from tests.conformance.vectors.builders import Vector, make_bytes, make_member_id, make_vector
+from tests.conformance.vectors.messaging import ANNA, BERT, CLEO, make_message
 
 A, B, C = (make_member_id(name) for name in ("anna", "bert", "cleo"))
 NOVEMBER, DECEMBER = 202611, 202612
@@ -177,4 +179,42 @@ def build_treasury_vectors() -> list[Vector]:
     add_witnesses(
         "long list", "it is split into two records", {"bert": tuple(range(501)), "cleo": (500,), "dora": (499, 500)}
     )
-    return vectors
+    return vectors + build_mandate_vectors()
+
+
+def build_mandate_vectors() -> list[Vector]:
+    def sign(author: bytes, number: int, body: dict[str, Any]) -> str:
+        """Anna is the treasurer."""
+        name = {ANNA: "anna", BERT: "bert", CLEO: "cleo"}[author]
+        to, read = (BERT, 0) if author == ANNA else (ANNA, 1)
+        return make_message(
+            f"{name} key 0", kind="mandate", author=author, number=number, to=[to], read=[read], body=body
+        ).hex()
+
+    def make(name: str, description: str, *messages: str, expect: str = "ok") -> Vector:
+        return make_vector(name, description, "mandate", expect, messages=list(messages))
+
+    creditor = {"creditor_id": "DE98ZZZ09999999999"}
+    request = {"event": "request", "creditor_name": "Valley Co-op", **creditor}
+    account = {"name": "Bert", "iban": "DE89370400440532013000", "bic": ""}
+    grant = {"event": "grant", **creditor, **account, "debited_months": [NOVEMBER]}
+    debit = {"event": "debit", "month": DECEMBER, "amount_minor": 1, "due_ms": 0, "mandate_id": "M", "file_id": "F"}
+    first, granted, revoked = sign(ANNA, 0, request), sign(BERT, 0, grant), sign(BERT, 1, {"event": "revoke"})
+    other_creditor = sign(ANNA, 1, request | {"creditor_id": "ES23ZZZ47690558N"})
+    other_account = sign(BERT, 2, grant | {"iban": "AT611904300234573201"})
+    return [
+        make("mandate requested", "none is in force", first),
+        make("mandate used", "both months count as debited", first, granted, sign(ANNA, 1, debit)),
+        make("mandate revoked", "none is in force", first, granted, revoked),
+        make("mandate granted again", "it has a new reference", first, granted, revoked, other_account),
+        make("mandate for an earlier creditor", "it is not in force", first, granted, other_creditor),
+        make("grant before the request", "it counts", granted, first),
+        make("treasurer's grant before the request", "it is ignored", sign(ANNA, 1, grant), first),
+        make("treasurer's grant", "the wrong side", first, sign(ANNA, 1, grant), expect="out_of_range"),
+        make("member's debit", "the wrong side", first, sign(BERT, 0, debit), expect="out_of_range"),
+        make("third member's grant", "not a party", first, sign(CLEO, 0, grant), expect="not_a_party"),
+        make("debit as the first message", "a request starts the thread", sign(ANNA, 0, debit), expect="out_of_range"),
+        make("debit of 0", "too low", first, sign(ANNA, 1, debit | {"amount_minor": 0}), expect="out_of_range"),
+        make("grant without an account", "incomplete", first, sign(BERT, 0, {"event": "grant"}), expect="wrong_shape"),
+        make("debit number 1000", "too many messages", first, sign(ANNA, 1_000, debit), expect="quota"),
+    ]

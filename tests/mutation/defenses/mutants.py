@@ -874,6 +874,47 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/treasury/mandates.py",
+        (
+            "_select(by_member, MandateEventKind.GRANT)\n",
+            "_select([*by_treasurer, *by_member], MandateEventKind.GRANT)\n",
+            "unit/protocol/treasury/test_mandates.py::test_treasurer_cannot_grant_a_mandate_by_sending_it_out_of_order",
+        ),
+        (
+            "bool(grants) and not is_revoked and",
+            "bool(grants) and",
+            "unit/treasury/test_direct_debits.py::test_revoked_mandate_is_not_used",
+        ),
+        (
+            ' and grants[-1].body["creditor_id"] == request.body["creditor_id"]',
+            "",
+            "unit/treasury/test_direct_debits.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
+        ),
+    ),
+    *_in_file(
+        "coopnode/treasury/mandates.py",
+        (
+            "from coopnode.treasury import reports\n",
+            "from types import SimpleNamespace\n"
+            "reports = SimpleNamespace(get_treasurer_terms="
+            "lambda _, c: dict.fromkeys(c.roster.members, [(0, 2**50)]))\n",
+            "unit/treasury/test_direct_debits.py::test_request_from_another_member_is_not_shown",
+        ),
+        (
+            "months[-mandates.MAX_REPORTED_MONTHS :]",
+            "[]",
+            "unit/treasury/test_direct_debits.py::test_next_treasurer_learns_what_was_collected",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/bank/reader.py",
+        (
+            " and not _CSV_SYNTAX.search(preamble)",
+            "",
+            "unit/sales/bank/test_readers.py::test_payer_cannot_plant_a_statement_in_the_remittance_text",
+        ),
+    ),
+    *_in_file(
         "coopnode/protocol/orders/amendments.py",
         ("if needs_consent(order, amended):", "if False:", "unit/protocol/orders/test_amendments.py::test_consent"),
     ),

@@ -189,3 +189,14 @@ def test_commands(transport: FakeTransport, tmp_path: Path, monkeypatch: pytest.
     assert anna.run_json("direct-debit", "export", str(file), file_id)["debit_count"] == 1
     assert "10.70 EUR" in anna.invoke("direct-debit", "show").stdout
     assert "revoked" in anna.invoke("direct-debit", "revoke").stdout
+
+
+def test_new_thread_does_not_hide_earlier_debits(transport: FakeTransport) -> None:
+    grant(transport, "bert")
+    end_month(transport)
+    collect(transport)
+    with pytest.MonkeyPatch.context() as patch:  # as after a restore from an older backup
+        patch.setattr(direct_debits, "load_mandate", lambda *_: None)
+        transport.execute("anna", rpc(RequestMandates), creditor=CREDITOR)
+    assert len(grant(transport, "bert")["debits"]) == 1
+    assert get_statuses(transport)["bert"] == "debited"
