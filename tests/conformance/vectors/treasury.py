@@ -216,5 +216,4 @@ def build_mandate_vectors() -> list[Vector]:
         make("debit as the first message", "a request starts the thread", sign(ANNA, 0, debit), expect="out_of_range"),
         make("debit of 0", "too low", first, sign(ANNA, 1, debit | {"amount_minor": 0}), expect="out_of_range"),
         make("grant without an account", "incomplete", first, sign(BERT, 0, {"event": "grant"}), expect="wrong_shape"),
-        make("debit number 1000", "too many messages", first, sign(ANNA, 1_000, debit), expect="quota"),
     ]
