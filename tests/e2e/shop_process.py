@@ -26,14 +26,15 @@ TIMEOUT_SECONDS = 60.0
 
 def wait_until(condition: Callable[[], Any], description: str, seconds: float = TIMEOUT_SECONDS) -> Any:
     """Poll until `condition` returns a truthy value, and return that value."""
-    deadline = time.monotonic() + seconds
+    started = time.monotonic()
     while True:
         result = condition()
         if result:
             return result
-        if time.monotonic() > deadline:
+        waited_s = time.monotonic() - started
+        if waited_s > seconds:
             raise AssertionError(f"timed out after {seconds} s waiting for {description}")
-        time.sleep(0.05)
+        time.sleep(min(0.05 + waited_s / 20, 0.5))  # Polling takes CPU time from the nodes that we wait for.
 
 
 class ShopProcess:

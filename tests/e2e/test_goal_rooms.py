@@ -105,6 +105,7 @@ async def buy_plan_items(page: Page, room_url: str) -> None:
     await expect(page.locator("#plan").get_by_text("Ordered:")).to_have_count(2)
 
 
+@pytest.mark.long
 async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browser: Browser) -> None:
     bakery, solar, heat, adviser, other = shops = start_shops("bakery", "solar", "heat", "adviser", "other")
     create_coop(shops)

@@ -136,6 +136,7 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
         self_hosted.kill()
 
 
+@pytest.mark.long
 def test_hosted_seller_exports_shop_without_help_from_host(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path
 ) -> None:

@@ -56,6 +56,7 @@ def pids() -> Iterator[list[int]]:
                 os.kill(pid, signal.SIGKILL)
 
 
+@pytest.mark.long
 def test_once_runs_all_checks(tmp_path: Path) -> None:
     code, out, err = wait_for_exit(start_demo(tmp_path / "demo", "--once"))
     assert code == 0, err
@@ -94,6 +95,7 @@ def test_nodes_exit_with_the_demo(tmp_path: Path, pids: list[int], signal_number
     assert wait_for_exit(process)[0] != 0
 
 
+@pytest.mark.long
 def test_crashed_node_is_reported(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     process = start_demo(directory, "--once")
