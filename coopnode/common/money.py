@@ -129,9 +129,15 @@ def format_money(amount_minor: int, currency: str) -> str:
     return i18n.format_currency(to_decimal(amount_minor, currency), currency)
 
 
-def format_base_price(price_minor: ExactNumber | str, currency: str, base_quantity: int = 1) -> str:
-    """Format a unit price for people, to a hundredth of the minor unit: "€0.0252", "€3.80 per 100"."""
-    shown_minor = round_to_places(Fraction(decode_decimal(price_minor)), 2)
+def format_base_price(
+    price_minor: ExactNumber | str, currency: str, base_quantity: int = 1, *, is_exact: bool = False
+) -> str:
+    """Format a unit price for people: "€0.0252", "€3.80 per 100".
+
+    It is rounded to a hundredth of the minor unit unless *is_exact* is set, as on invoices, which must multiply out.
+    """
+    exact_minor = decode_decimal(price_minor)
+    shown_minor = exact_minor if is_exact else round_to_places(Fraction(exact_minor), 2)
     price = i18n.format_currency(to_decimal(shown_minor, currency), currency)
     if base_quantity == 1:
         return price

@@ -525,12 +525,13 @@ def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> No
 
 @order.command("erase")
 @_order_argument
+@click.option("--force", is_flag=True, help="Erase even if the order has yet to be shipped.")
 @json_option
 @with_examples("coopnode order erase 2027-00012")
 @pass_state
-def erase_customer(state: CliContext, name: str, *, as_json: bool) -> None:
+def erase_customer(state: CliContext, name: str, *, force: bool, as_json: bool) -> None:
     """Erase an order's customer details, keeping its items and invoices."""
-    response = state.execute(EraseCustomerData(name))
+    response = state.execute(EraseCustomerData(name, force))
     if as_json:
         output.print_json(response)
     else:
@@ -690,6 +691,7 @@ def _print_amounts(view: OrderView) -> None:
         output.print_line(f"Delivery: {method.name}{'' if method.fee.minor else ', free of charge'}")
     if view.total:
         paid_text = f", paid {view.paid.text}" if view.paid and view.paid.minor else ""
+        paid_text += f", refunded {view.refunded.text}" if view.refunded and view.refunded.minor else ""
         output.print_line(f"{'Total' if method else 'Goods'} {view.total.text}{paid_text}")
     if view.reference:
         output.print_line(f"Buyer's reference: {view.reference}")

@@ -29,7 +29,7 @@ _REFERENCE_FRAGMENT_CHARS = 6
 """One typo leaves at least this many consecutive characters of a reference intact."""
 _EXPLANATIONS: dict[str, Message] = {
     ReviewReason.QUEUED: Message("The import has not finished. If it was interrupted, import the file again."),
-    ReviewReason.NO_REFERENCE: Message("It has no reference of one of your orders."),
+    ReviewReason.NO_REFERENCE: Message("Its text has no payment reference that belongs to one of your orders."),
     ReviewReason.POSSIBLE_DUPLICATE: Message(
         "A similar transaction was imported from another file. Ignore this one if it is the same."
     ),
@@ -47,7 +47,7 @@ _EVIDENCE = {
     "reference": Message("similar reference"),
     "number": Message("order or invoice number"),
     "amount": Message("same amount"),
-    "name": Message("same name"),
+    "name": Message("similar name"),
 }
 _OUTCOMES: dict[str, Message] = {
     PaymentOutcome.PAID: Message("The order is paid."),

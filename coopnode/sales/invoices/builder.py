@@ -175,13 +175,11 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
 
 def _describe_reduction(order: OrderState, line: DocumentLine) -> DocumentLine:
     """Turn a credit note's line into the price reduction for its goods, which are not returned."""
-    reason = order.lines[line.number - 1].quoted.get("allowance_reason")
-    title = _("Price reduction: {title}", title=line.title) + (f" ({reason})" if reason else "")
     # The same goods can also be a line of this credit note, and line numbers are unique.
     return DocumentLine(
         number=len(order.lines) + line.number,
         sku="",
-        title=title,
+        title=_("Price reduction: {title}", title=line.title),
         quantity=line.quantity,
         ordered=line.quantity,
         amounts=line.amounts,

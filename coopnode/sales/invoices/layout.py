@@ -152,7 +152,9 @@ def _iter_priced_rows(document: OrderDocument, is_net: bool) -> Iterator[ItemRow
         return ItemRow(title, ("", "", _format_rate(share.tax), amount))
 
     yield from (_format_priced_line(line, document, is_net) for line in document.lines)
-    yield from (format_adjustment(share.reason or _("Discount"), share, -1) for share in document.allowances)
+    for share in document.allowances:
+        is_named = share.reason not in ("", _("Discount"))
+        yield format_adjustment(_("Discount: {reason}", reason=share.reason) if is_named else _("Discount"), share, -1)
     yield from (format_adjustment(_("Shipping: {name}", name=share.reason), share, 1) for share in document.charges)
 
 
@@ -175,7 +177,7 @@ def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: boo
     price_minor, amount_minor = (
         (amounts.net_price_minor, amounts.net_minor) if is_net else (amounts.quoted_price_minor, amounts.quoted_minor)
     )
-    price = format_base_price(price_minor, currency, amounts.base_quantity)
+    price = format_base_price(price_minor, currency, amounts.base_quantity, is_exact=True)
     return ItemRow(
         line.title, (quantity, price, _format_rate(amounts.tax), format_money(amount_minor, currency)), line.sku, note
     )

@@ -65,7 +65,9 @@ def check_destination(seller: SellerTerms, address: PostalAddress | None, method
     if address is None:
         if method_name:
             raise InvalidInputError(
-                "Shipping by '{name}' needs a shipping address. Enter one, or choose pickup.", name=method_name
+                "Shipping by '{name}' needs a shipping address. Enter one, or choose the method '{pickup}'.",
+                name=method_name,
+                pickup=PICKUP_METHOD_NAME,
             )
         return
     profile = seller.get_profile()

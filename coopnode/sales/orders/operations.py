@@ -188,6 +188,9 @@ def erase_customer_data(
     """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
     row, mailbox = find_order(tx, request.order, ""), MessageBox(tx, context)
     order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
+    is_unfulfilled = row.side == OrderSide.SELLER and row.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
+    if is_unfulfilled and not request.force:
+        raise InvalidInputError("This order still needs the customer's address. Ship or cancel it first.")
     retained = {} if order is None else archive.list_retained(mailbox, order)
     tx.orders.erase_customer(row.thread_id)
     erased = tx.messages.erase_private_parts(row.thread_id, retained)
@@ -374,6 +377,8 @@ def _get_default_fields(
             return {"amount_minor": _get_default_amount(order, kind)}
         case OrderEventKind.RECEIVE_RETURN:
             rows = [[number, line.returning] for number, line in enumerate(order.lines) if line.returning]
+            if not rows and "lines" not in fields:
+                raise InvalidInputError("The buyer has not requested a return. Enter the items that came back.")
             return {"lines": rows} if rows else {}
         case _:
             return {}
@@ -387,6 +392,8 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
         remaining_minor = order.balance_due_minor + order.paid_minor - order.reported_paid_minor
     else:
         remaining_minor = max(order.reported_paid_minor - order.paid_minor, 0) or order.balance_due_minor
+    if remaining_minor <= 0 and kind is OrderEventKind.REFUND and order.foreign_balances:
+        raise InvalidInputError("The payment was made in another currency. Enter that currency and the amount.")
     if remaining_minor <= 0:
         raise InvalidInputError("Nothing is outstanding. To record an amount anyway, enter it explicitly.")
     return remaining_minor

@@ -328,6 +328,8 @@ class EraseCustomerData(RpcRequest[CustomerErasure], tag="order.erase"):
     """Erase an order's customer name and address. Its items, signatures and invoices are kept."""
 
     order: str
+    force: bool = False
+    """Erase even if the order has yet to be shipped."""
 
 
 class MarkedRead(Struct):

@@ -139,7 +139,7 @@ def get_flash_message(key: str) -> str:
         "ended": _("That browser has been logged out."),
         "feed_started": _("Import started. Reload this page to see the result."),
         "reorder_rule_saved": _("Saved. This page will show when stock runs low."),
-        "order_updated": _("Done. The other party has been notified."),
+        "order_updated": _("Done. The other party will be notified."),
         "erased": _("The name and address have been erased."),
         "reply_saved": _("Reply saved."),
         "group_buy_joined": _("You joined the group buy. You will be notified when the order is placed."),

@@ -18,8 +18,9 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices import bank_details, layout, peppol
 from coopnode.sales.invoices import operations as invoice_operations
-from coopnode.sales.invoices.models import Invoice
+from coopnode.sales.invoices.models import DocumentKind, Invoice
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
+from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
 
@@ -52,13 +53,17 @@ async def render_document(
             )
 
     def build_context(tx: Transaction, _: object) -> Json:
-        document = invoice_operations.load_document(MessageBox(tx, node.context), find_thread_id(tx), kind, number)
-        qr = bank_details.make_payment_qr(document) if isinstance(document, Invoice) else None
+        mailbox, thread_id = MessageBox(tx, node.context), find_thread_id(tx)
+        document = invoice_operations.load_document(mailbox, thread_id, kind, number)
+        order = loading.reduce_thread(mailbox.load_thread(thread_id))
+        is_settled = document.kind is DocumentKind.INVOICE and order is not None and order.balance_due_minor <= 0
+        qr = bank_details.make_payment_qr(document) if isinstance(document, Invoice) and not is_settled else None
         return {
             "document": document,
             "layout": layout.build_layout(document),
             "payment_qr": Markup(bank_details.render_svg(qr)),  # noqa: S704 - (SVG that we generate ourselves)
             "is_peppol": isinstance(document, Invoice) and peppol.is_compliant(document),
+            "is_settled": is_settled,
             "order_path": order_path,
             "is_seller": is_seller,
         }

@@ -140,11 +140,14 @@ def test_invoice_outlives_erasure_until_its_retention_ends(
         export_file(shop, name, order, "invoice"),
         int(datetime(2038, 1, 1, tzinfo=UTC).timestamp() * 1_000),
     )
-    assert shop.net.run_operation(name, rpc(EraseCustomerData), order=order)["invoices_kept_until_ms"] == end_ms
+    assert (
+        shop.net.run_operation(name, rpc(EraseCustomerData), order=order, force=True)["invoices_kept_until_ms"]
+        == end_ms
+    )
     assert shop.view_order(name, order)["customer"] == {}
     shop.post.execute("anna", rpc(VoidInvoice), order=order)
     assert b">Cedar GmbH<" in export_file(shop, name, order, "credit-note")
-    shop.net.run_operation(name, rpc(EraseCustomerData), order=order)
+    shop.net.run_operation(name, rpc(EraseCustomerData), order=order, force=True)
 
     def run_tasks(now_ms: int) -> None:
         monkeypatch.setattr(type(shop.net[name].context.env), "now_ms", lambda _: now_ms)

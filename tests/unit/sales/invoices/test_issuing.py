@@ -280,7 +280,7 @@ def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, f
     order = order_env.buy(**fields)
     order_env.send_event("anna", order, "invoice")
     assert "ATU13585627" in export_document(order_env, "anna", order, "invoice")
-    order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order)
+    order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order, force=True)
     messages = order_env.net["anna"].context.database.read(lambda tx: tx.messages.list_thread(bytes.fromhex(order)))
     assert not any(b"ATU13585627" in item for item in messages)
     assert order_env.view_order("anna", order)["vat_id"] == ""

@@ -75,7 +75,9 @@ def test_orders_are_searchable_by_number_customer_member_and_title(order_env: Or
 
 def test_customer_data_can_be_erased(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
-    order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order)
+    with pytest.raises(InvalidInputError, match="Ship or cancel it first"):
+        order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order)
+    order_env.net.run_operation("anna", rpc(EraseCustomerData), order=order, force=True)
     order_env.send_event("anna", order, "accept")
     assert order_env.view_order("anna", order)["customer"] == {}
     assert order_env.list_orders("anna", query="muster")["total"] == 0

@@ -133,6 +133,18 @@ async def test_order_on_statement_has_no_payment_details(member: AdminSession, m
     assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
 
 
+async def test_paid_invoice_does_not_ask_for_payment_again(member: AdminSession) -> None:
+    order = await create_order(member.node)
+    await apply_order_action(member.node, order, "invoice")
+    path = f"/admin/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
+    texts = ("Scan with your banking app", "Nothing is left to pay")
+    page = parse_page(await member.get(path))
+    assert [text in page.text for text in texts] == [True, False]
+    await apply_order_action(member.node, order, "confirm_payment")
+    page = parse_page(await member.get(path))
+    assert [text in page.text for text in texts] == [False, True]
+
+
 async def test_invoice_can_be_voided(member: AdminSession) -> None:
     order = await create_order(member.node)
     await apply_order_action(member.node, order, "invoice")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from coopnode.sales.orders.rpc_schemas import ListOrders
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.api.test_cart import checkout_body, post_json
 from tests.unit.web.guest_browser import GuestBrowser, member_ids
@@ -44,9 +46,13 @@ async def test_buyer_sees_the_pricing_that_the_seller_entered(shop: RunningNode)
     cart = (await guest.page("/cart")).text
     for expected in ("€24.90 per kg", "€8.72", "€3.80 per 100 plus tax", "€9.50", "plus €0.90 refundable", "€33.16"):
         assert expected in cart
+    assert "final weight are the exception" in (await guest.page("/cart/checkout")).text
     order = (await guest.page((await guest.check_out()).headers["Location"])).text
-    for expected in ("0.35", "Deposit: juice", "€33.16"):
-        assert expected in order
+    (row,) = (await shop.perform(rpc(ListOrders)))["orders"]
+    for text in (order, parse_page(await admin.get(f"/admin/orders/{row['id']}")).text):
+        # 8.72 + 9.50 + 13.20 + 0.90 + 0.84 = 33.16. The cheese's tax is part of its price.
+        for expected in ("0.35", "Deposit: juice", "nail plus tax", "Tax on net prices €0.84", "€33.16"):
+            assert expected in text
 
     body = checkout_body(mill, "cheese", 1)
     body["orders"][0]["items"][0]["quantity"] = 0.35
