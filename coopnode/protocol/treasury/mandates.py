@@ -77,14 +77,14 @@ class MandateState:
 def check_message(message: DirectMessage, first: DirectMessage | None) -> None:
     """Validate a message, given its thread's first.
 
-    Raises ProtocolError (not_a_party, quota, wrong_shape, out_of_range).
+    Raises ProtocolError (not_a_party, limit_exceeded, wrong_shape, out_of_range).
     """
     if len(message.recipients) != 1 or (
         first is not None and (first.kind, first.parties) != (MANDATE, message.parties)
     ):
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "a mandate is between one treasurer and one member")
     if message.number >= MAX_MESSAGES_PER_SIDE:
-        raise ProtocolError(RejectionReason.QUOTA, "the mandate has too many messages")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "the mandate has too many messages")
     events: Mapping[str, Any]
     if message.starts_thread:
         events = {MandateEventKind.REQUEST.value: _TREASURER_EVENTS[MandateEventKind.REQUEST]}

@@ -128,7 +128,7 @@ def op_mandate(inputs: VectorInput) -> VectorOutput:
     for message in messages:
         parties = {message["author"], *message["to"]}
         require(len(parties) == 2 and parties >= set(events_by_party), "not_a_party")
-        require(message["number"] < 1000, "quota")
+        require(message["number"] < 1000, "limit_exceeded")
         allowed = events_by_party.get(message["author"], tuple(MANDATE_EVENTS))
         if (message["number"], message["read"]) == (0, [0]):
             allowed = ("request",)

@@ -54,7 +54,7 @@ def test_each_side_may_send_its_own_events() -> None:
         (sign(MEMBER, {"event": "grant"}), RejectionReason.WRONG_SHAPE),
         (sign(OTHER, GRANT), RejectionReason.NOT_A_PARTY),
         (sign(TREASURER, REQUEST, 1, MEMBER, OTHER), RejectionReason.NOT_A_PARTY),
-        (sign(TREASURER, DEBIT, 1_000), RejectionReason.QUOTA),
+        (sign(TREASURER, DEBIT, 1_000), RejectionReason.LIMIT_EXCEEDED),
     ],
 )
 def test_invalid_messages_are_rejected(message: DirectMessage, reason: RejectionReason) -> None:
