@@ -72,7 +72,9 @@ def compute_key_id(public: bytes) -> bytes:
     return hashlib.sha256(public).digest()[:8]
 
 
+@lru_cache(maxsize=16)
 def _load_private_key(seed: bytes) -> Ed25519PrivateKey:
+    # Cached because deriving the public half takes as long as signing.
     if len(seed) != SEED_BYTES:
         raise InternalError("an Ed25519 seed must be 32 bytes long")
     return Ed25519PrivateKey.from_private_bytes(seed)
