@@ -71,7 +71,7 @@ test: lint typecheck ## lint, types, fast unit tests, test vectors and a few end
 
 # Tests of real processes mostly wait. The batch tests use that idle time, at a priority too low to delay them.
 .PHONY: test-all
-test-all: venv ## the tests that `make test` leaves out, including protocol coverage (20 minutes)
+test-all: venv ## the tests that `make test` leaves out, including protocol coverage (half an hour)
 	@mkdir -p build
 	@nice -n 15 $(MAKE) --no-print-directory coverage test-batch >build/test-batch.log 2>&1 & \
 	$(MAKE) --no-print-directory test-realtime; status=$$?; \
@@ -95,11 +95,12 @@ lint: venv ## check style, formatting and import contracts
 typecheck: venv ## run mypy in strict mode
 	$(BIN)/mypy --no-error-summary
 
+# The heaviest protocol tests are marked `batch`, so that they run without the cost of tracing.
 .PHONY: coverage
 coverage: venv ## run the protocol tests and require 100% branch coverage of coopnode/protocol
 	@mkdir -p build/coverage
 	@$(BIN)/coverage erase
-	$(BIN)/coverage run -m pytest $(PARALLEL) $(BATCH_TIMEOUT) $(PROTOCOL_TESTS)
+	$(BIN)/coverage run -m pytest $(PARALLEL) $(BATCH_TIMEOUT) -m 'not batch and not long' $(PROTOCOL_TESTS)
 	@$(BIN)/coverage combine --quiet
 	$(BIN)/coverage report
 

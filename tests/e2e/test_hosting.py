@@ -72,6 +72,7 @@ def search_listings(shop: ShopProcess, text: str) -> list[Any]:
     return listings
 
 
+@pytest.mark.long
 def test_hosted_seller_migrates_to_other_host_and_own_node(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path
 ) -> None:

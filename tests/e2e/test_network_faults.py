@@ -37,11 +37,8 @@ def count_search_results(shop: ShopProcess, text: str) -> int:
     return int(shop.rpc("search", text=text, limit=1)["total"])
 
 
-@pytest.mark.parametrize(
-    "wall",
-    [PartitionMode.REFUSE, pytest.param(PartitionMode.BLACKHOLE, marks=pytest.mark.long)],
-    ids=lambda wall: wall.value,
-)
+@pytest.mark.parametrize("wall", list(PartitionMode), ids=lambda wall: wall.value)
+@pytest.mark.long
 def test_ten_nodes_converge_after_partition_on_lossy_links(
     network: ProxyNetwork, start_proxied_shops: ShopFactory, wall: PartitionMode
 ) -> None:

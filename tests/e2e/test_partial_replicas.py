@@ -23,6 +23,7 @@ def have_same_frontier(shops: list[ShopProcess]) -> bool:
     return len({shop.get("/api/v1/status")["frontier"] for shop in shops}) == 1
 
 
+@pytest.mark.long
 def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -> None:
     shops = [start_shop(name) for name in ("ash", "birch", "cedar")]
     ash, birch, cedar = shops

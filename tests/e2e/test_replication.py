@@ -80,6 +80,7 @@ def test_offline_sellers_listings_are_served_by_peers(start_shop: StartShop, tmp
     assert listing["as_of_ms"] > 0
 
 
+@pytest.mark.long
 def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> None:
     shops = [start_shop(name) for name in ("ash", "birch", "cedar")]
     create_coop_with_cli(shops)

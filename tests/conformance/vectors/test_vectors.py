@@ -69,6 +69,7 @@ def test_implementation_gives_expected_verdict(
 
 
 @pytest.mark.slow
+@pytest.mark.batch
 def test_vector_files_match_generator_output() -> None:
     generated = generate.render_files()
     assert set(generated) == {*spec.SPEC_DIR.glob("*.md"), *generate.VECTORS_DIR.glob("*.json")}

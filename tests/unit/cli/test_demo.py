@@ -68,6 +68,7 @@ def test_once_runs_all_checks(tmp_path: Path) -> None:
     assert read_node_pids(tmp_path / "demo") == []
 
 
+@pytest.mark.long
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     first = start_demo(directory)

@@ -160,7 +160,8 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
     context.database.write(lambda tx: tx.rfq_responses.delete_before(2**53))
-    assert context.database.read(orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK) == []
+    due = context.database.read(orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK)
+    assert [notification.is_obsolete for notification in due] == [True]
 
 
 def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:

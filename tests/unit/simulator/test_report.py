@@ -112,6 +112,7 @@ def test_command_prints_json_and_writes_chart(tmp_path: Path) -> None:
     assert not member.home.exists(), "the simulator needs no data directory"
 
 
+@pytest.mark.long
 def test_command_exits_with_one_on_violation(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
     good = member.invoke("simulate", "--scenario", "random", *SMALL_RUN_ARGS)

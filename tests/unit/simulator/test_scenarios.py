@@ -236,6 +236,7 @@ def test_unenforced_rule_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     assert violations == ["A future-dated head must be deferred."]
 
 
+@pytest.mark.long
 def test_every_rule_is_exercised_for_any_seed() -> None:
     tried = {run_scenario("violations", seed=seed)[0]["scenario_metrics"]["check_count"] for seed in (1, 2, 3)}
     assert len(tried) == 1

@@ -158,6 +158,7 @@ def test_default_quota_allows_performance_targets() -> None:
     assert account.try_consume(0, get_head_cost(distributor)) == 0, "a full republish passes too"
 
 
+@pytest.mark.batch
 def test_member_at_100_times_quota_is_throttled_to_quota() -> None:
     account, passed = AuthorRateLimiter(ACTIVE_QUOTA, 0), 0
     attempts = 100 * ACTIVE_QUOTA.heads_per_minute

@@ -236,6 +236,7 @@ CHANGES = st.dictionaries(st.sampled_from(sorted(VALID_LISTING)) | TEXTS | st.ju
 @example(b"\x81\xd9\x05title\xa1x")  # Overlong encoding.
 @example(msgpack.packb({"title": "x", "zz": 1.0}))
 @example(msgpack.packb({"title": "x", "zz": "y" * 17_000}))
+@pytest.mark.batch
 def test_decoder_matches_reference(data: bytes) -> None:
     assert decoder_verdict(b"sku", data) == reference_verdict(b"sku", data)
 
@@ -289,6 +290,7 @@ PLACES = st.sampled_from([{"lat_e7": 1, "lon_e7": 1}, {"lon_e7": 1, "lat_e7": 1}
 
 @settings(FAST_SETTINGS, max_examples=600)
 @given(collection=st.sampled_from(sorted(OTHER_COLLECTION_FIELDS)), in_order=st.booleans(), drawn=st.data())
+@pytest.mark.batch
 def test_other_collections_match_decode_then_validate(collection: str, in_order: bool, drawn: st.DataObject) -> None:
     names = st.sampled_from(OTHER_COLLECTION_FIELDS[collection]) | TEXTS
     value = drawn.draw(st.dictionaries(names, VALUES | PLACES, max_size=5))

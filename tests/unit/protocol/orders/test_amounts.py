@@ -100,6 +100,7 @@ def compute_goods_net(expected: reference.Order) -> int:
 
 @FAST_SETTINGS
 @given(QUOTE_LINES, SHIPPING_METHODS, STEPS)
+@pytest.mark.batch
 def test_documents_payments_and_fee_add_up(
     lines: list[dict[str, Any]], method: dict[str, Any], steps: list[tuple[str, int, int | None, bool]]
 ) -> None:
