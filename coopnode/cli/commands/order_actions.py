@@ -715,7 +715,7 @@ def _print_payment(view: OrderView) -> None:
     amount = f", {payment.amount_due.text} due" if payment.amount_due else ""
     due = f" by {output.format_time(payment.due_ms)[:10]}" if payment.due_ms else ""
     output.print_line(f"Payment{method}: {payment.status.replace('_', ' ')}{amount}{due}")
-    details = [f"{held.text} arrived in the wrong currency and is due back." for held in payment.other_currencies]
+    details = [f"{price.text} arrived in the wrong currency and is due back." for price in payment.other_currencies]
     if account := payment.account:
         details.append(f"Pay to {account.name}, IBAN {account.iban} {account.bic}".rstrip())
     if payment.url:
