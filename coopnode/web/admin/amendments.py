@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import translate_message
@@ -47,8 +48,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, None, translate_message(error))
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="order_updated")
 
-    yield admin.page_route(PATH, show_form)
-    yield admin.form_route(PATH, submit_form)
+    yield admin.page_route(PATH, show_form, Permission.ORDERS_WRITE)
+    yield admin.form_route(PATH, submit_form, Permission.ORDERS_WRITE)
 
 
 def _parse_changes(form: Form) -> OrderChanges:

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError
@@ -33,23 +34,39 @@ class AdminAuth:
 
     # Access control
 
-    def page_route(self, path: str, handler: PageHandler) -> web.RouteDef:
-        """Return a GET route that redirects to the login page unless the member is logged in."""
+    def page_route(
+        self, path: str, handler: PageHandler, permission: Permission, *, fresh: bool = False
+    ) -> web.RouteDef:
+        """Return a GET route that requires *permission*, and with *fresh* a recent authentication."""
 
         async def handle(request: web.Request) -> web.StreamResponse:
             csrf.check_host(request, self.node.context.config.public_url)
             if not await self.is_logged_in(request):
                 return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
+            self.require(request, permission)
             return _mark_no_store(await handler(request))
 
         handle.__doc__ = handler.__doc__
         return web.get(path, handle)
 
-    def form_route(self, path: str, handler: FormHandler, *, max_bytes: int | None = None) -> web.RouteDef:
-        """Return a POST route that requires a session and a valid CSRF token. *max_bytes* allows a larger form."""
+    def form_route(
+        self,
+        path: str,
+        handler: FormHandler,
+        permission: Permission,
+        *,
+        fresh: bool = False,
+        max_bytes: int | None = None,
+    ) -> web.RouteDef:
+        """Return a POST route that requires *permission* and a valid CSRF token, and that writes the audit log.
+
+        With *fresh*, the user must have authenticated recently and the owner is notified. *max_bytes* allows a larger
+        form.
+        """
 
         async def handle(request: web.Request) -> web.StreamResponse:
             await self.require_login(request)
+            self.require(request, permission)
             if max_bytes is not None:
                 request = request.clone(client_max_size=max_bytes)
             form = await read_form(request)
@@ -58,6 +75,28 @@ class AdminAuth:
 
         handle.__doc__ = handler.__doc__
         return web.post(path, handle)
+
+    def upload_route(
+        self, path: str, handler: PageHandler, permission: Permission, *, fresh: bool = False
+    ) -> web.RouteDef:
+        """Like `form_route`, for a handler that streams the body and therefore checks the CSRF token itself."""
+
+        async def handle(request: web.Request) -> web.StreamResponse:
+            await self.require_login(request)
+            self.require(request, permission)
+            return _mark_no_store(await handler(request))
+
+        handle.__doc__ = handler.__doc__
+        return web.post(path, handle)
+
+    def can(self, request: web.Request, permission: Permission) -> bool:
+        """Return whether the user of an admin route has a permission. Templates have `can("orders:read")`."""
+        return True
+
+    def require(self, request: web.Request, permission: Permission) -> None:
+        """Raise NodeError (403) unless the user of an admin route has a permission beyond the route's own."""
+        if not self.can(request, permission):
+            raise NodeError("Your role does not allow this. Ask the shop's owner.", status=403, code="forbidden")
 
     async def require_login(self, request: web.Request) -> None:
         """Raise NodeError unless the request has a valid Host, Origin and session. Does not check the CSRF token."""

@@ -10,6 +10,7 @@ from datetime import date
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_calendar_date, translate_message
 from coopnode.common.schemas import Json
@@ -103,9 +104,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, {"error_message": translate_message(error)})
         return see_other(PATH, done=f"bank_{request.match_info['decision']}")
 
-    yield admin.page_route(PATH, show_transactions)
-    yield admin.form_route(PATH, import_statement, max_bytes=_MAX_FORM_BYTES)
-    yield admin.form_route(PATH + "/{decision:assign|ignore|reopen}", decide)
+    yield admin.page_route(PATH, show_transactions, Permission.PAYMENTS_READ)
+    yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
+    yield admin.form_route(PATH + "/{decision:assign|ignore|reopen}", decide, Permission.PAYMENTS_WRITE)
 
 
 async def _read_upload(request: web.Request, form: Form) -> bytes:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
@@ -88,5 +89,5 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/health.html", build)
 
-    yield admin.page_route("/admin", show_dashboard)
-    yield admin.page_route("/admin/health", show_health)
+    yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
+    yield admin.page_route("/admin/health", show_health, Permission.SETTINGS_READ)

@@ -7,6 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.rpc import RpcRequest
@@ -90,6 +91,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         headers = {"Content-Disposition": f'attachment; filename="direct-debits-{file.file_id}.xml"'}
         return web.Response(text=file.xml, content_type=MEDIA_TYPE, headers=headers)
 
-    yield admin.page_route(PATH, show_direct_debits)
-    yield admin.page_route(f"{PATH}/file", download_file)
-    yield admin.form_route(f"{PATH}/{{action:{'|'.join(_ACTIONS)}}}", submit)
+    yield admin.page_route(PATH, show_direct_debits, Permission.TREASURY_READ)
+    yield admin.page_route(f"{PATH}/file", download_file, Permission.TREASURY_READ)
+    yield admin.form_route(f"{PATH}/{{action:{'|'.join(_ACTIONS)}}}", submit, Permission.TREASURY_WRITE)

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
@@ -67,9 +68,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await node.execute(RemoveDiscount(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_discounts)
-    yield admin.form_route(PATH, save_discount)
-    yield admin.form_route(f"{PATH}/remove", remove_discount)
+    yield admin.page_route(PATH, show_discounts, Permission.PRODUCTS_READ)
+    yield admin.form_route(PATH, save_discount, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{PATH}/remove", remove_discount, Permission.PRODUCTS_WRITE)
 
 
 def _parse_form(form: Form) -> SetDiscount:

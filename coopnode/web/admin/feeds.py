@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
 from coopnode.inventory.feeds.models import FeedKind, MissingProductPolicy
@@ -86,10 +87,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return see_other(FEEDS_PATH, done="feed_removed")
         raise InvalidInputError("Unknown form action.")
 
-    yield admin.page_route(FEEDS_PATH, list_feeds)
-    yield admin.form_route(FEEDS_PATH, add_feed)
-    yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed)
-    yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action)
+    yield admin.page_route(FEEDS_PATH, list_feeds, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(FEEDS_PATH, add_feed, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action, Permission.PRODUCTS_WRITE)
 
 
 def get_source_labels() -> dict[str, str]:

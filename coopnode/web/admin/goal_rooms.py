@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
@@ -169,14 +170,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_room(request, {}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, list_rooms)
-    yield admin.form_route(PATH, create_room)
-    yield admin.form_route("/admin/calendar", reset_calendar_url)
-    yield admin.page_route(f"{PATH}/{{room}}", show_room)
-    yield admin.page_route(f"{PATH}/{{room}}/export", export_room)
-    yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar)
-    yield admin.form_route(f"{PATH}/{{room}}", post_action)
-    yield admin.form_route(f"{PATH}/{{room}}/invite", invite)
-    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link)
-    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest)
-    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room)
+    yield admin.page_route(PATH, list_rooms, Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, create_room, Permission.PURCHASING_WRITE)
+    yield admin.form_route("/admin/calendar", reset_calendar_url, Permission.PURCHASING_WRITE)
+    yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
+    yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
+    yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)
+    yield admin.form_route(f"{PATH}/{{room}}", post_action, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/{{room}}/invite", invite, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, Permission.PURCHASING_WRITE)

@@ -10,6 +10,7 @@ from zoneinfo import available_timezones
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import format_scaled, translate_message
@@ -171,13 +172,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error))
         return _redirect_to_proposal(proposal.id, "proposed")
 
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment)
-    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll)
-    yield admin.form_route("/admin/reconvene", call_to_reconvene)
-    yield admin.page_route("/admin/propose", show_proposal_form)
-    yield admin.form_route("/admin/propose", submit_proposal)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, Permission.GOVERNANCE_VOTE)
+    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, Permission.GOVERNANCE_READ)
+    yield admin.form_route("/admin/reconvene", call_to_reconvene, Permission.GOVERNANCE_VOTE)
+    yield admin.page_route("/admin/propose", show_proposal_form, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route("/admin/propose", submit_proposal, Permission.GOVERNANCE_VOTE)
 
 
 @cache

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
@@ -81,10 +82,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 return await render(request, {}, translate_message(error), 400)
             return see_other(PATH, done=flash)
 
-        return admin.form_route(f"{PATH}/{action}", handle)
+        return admin.form_route(f"{PATH}/{action}", handle, Permission.PURCHASING_WRITE)
 
-    yield admin.page_route(PATH, list_group_buys)
-    yield admin.form_route(PATH, create_group_buy)
+    yield admin.page_route(PATH, list_group_buys, Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, create_group_buy, Permission.PURCHASING_WRITE)
     yield action_route("join", lambda key, form: JoinGroupBuy(key, _parse_int(form, "pieces", 0)), "group_buy_joined")
     yield action_route("leave", lambda key, _: LeaveGroupBuy(key), "group_buy_left")
     yield action_route("close", lambda key, _: CloseGroupBuy(key), "group_buy_closed")

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
@@ -65,10 +66,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="guest_erased")
 
-    yield admin.form_route(f"{PATH}/erase", erase_guest)
-    yield admin.page_route(PATH, show_guest_settings)
-    yield admin.form_route(PATH, save_limits)
-    yield admin.form_route(f"{PATH}/block", block_guests)
+    yield admin.form_route(f"{PATH}/erase", erase_guest, Permission.SETTINGS_WRITE)
+    yield admin.page_route(PATH, show_guest_settings, Permission.SETTINGS_READ)
+    yield admin.form_route(PATH, save_limits, Permission.SETTINGS_WRITE)
+    yield admin.form_route(f"{PATH}/block", block_guests, Permission.SETTINGS_WRITE)
 
 
 def _parse_number(text: str) -> int:

@@ -7,6 +7,7 @@ from urllib.parse import quote
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
@@ -87,6 +88,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, {"language": i18n.get_locale()}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_editor)
-    yield admin.form_route(PATH, save_guide)
-    yield admin.form_route(f"{PATH}/remove", remove_guide)
+    yield admin.page_route(PATH, show_editor, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(PATH, save_guide, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PATH}/remove", remove_guide, Permission.GOVERNANCE_VOTE)

@@ -12,6 +12,7 @@ from functools import cache
 import aiohttp
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
@@ -63,7 +64,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def store_upload(request: web.Request) -> tuple[str, bytes]:
         """Store an uploaded image. Return the SKU or storefront key that it is for, and the image's hash."""
-        await admin.require_login(request)
         target, data = await _receive_upload(request, admin.get_session_token(request))
         async with decode_lock:  # decoding a large image uses a lot of memory
             return target, await asyncio.to_thread(store_image, data)
@@ -78,9 +78,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         other_fields = {name: value for name, value in listing.items() if name not in _IMAGE_FIELDS}
         await admin.node.execute(AddListing(sku, other_fields | image_fields))
 
-    yield web.post("/admin/stock/image", upload_listing_image)
-    yield web.post("/admin/storefronts/logo", upload_logo)
-    yield admin.form_route("/admin/stock/image/remove", remove_listing_image)
+    yield admin.upload_route("/admin/stock/image", upload_listing_image, Permission.PRODUCTS_WRITE)
+    yield admin.upload_route("/admin/storefronts/logo", upload_logo, Permission.PRODUCTS_WRITE)
+    yield admin.form_route("/admin/stock/image/remove", remove_listing_image, Permission.PRODUCTS_WRITE)
 
 
 async def _receive_upload(request: web.Request, session_token: str) -> tuple[str, bytes]:

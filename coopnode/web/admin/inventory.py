@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog import barcode_lookup
 from coopnode.catalog.barcode_lookup import BarcodeLookupResult
 from coopnode.catalog.queries import CatalogReader
@@ -139,11 +140,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(RemoveListing(form.get("sku", "")))
         return see_other(INVENTORY_PATH, done="removed")
 
-    yield admin.page_route(INVENTORY_PATH, list_inventory)
-    yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity)
-    yield admin.page_route(f"{INVENTORY_PATH}/product", show_listing_form)
-    yield admin.form_route(f"{INVENTORY_PATH}/product", save_listing)
-    yield admin.form_route(f"{INVENTORY_PATH}/remove", remove_listing)
+    yield admin.page_route(INVENTORY_PATH, list_inventory, Permission.PRODUCTS_READ)
+    yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity, Permission.STOCK_WRITE)
+    yield admin.page_route(f"{INVENTORY_PATH}/product", show_listing_form, Permission.PRODUCTS_READ)
+    yield admin.form_route(f"{INVENTORY_PATH}/product", save_listing, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{INVENTORY_PATH}/remove", remove_listing, Permission.PRODUCTS_WRITE)
 
 
 FIELDS = (

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.rpc_schemas import ExportInventory
@@ -45,4 +46,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     await response.write(chunk)
         return response
 
-    yield admin.page_route("/admin/stock/export", export_inventory)
+    yield admin.page_route("/admin/stock/export", export_inventory, Permission.PRODUCTS_READ)

@@ -15,6 +15,7 @@ from pathlib import Path
 import aiohttp
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import Message, translate_message
@@ -83,7 +84,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def upload_file(request: web.Request) -> web.StreamResponse:
         """Import an uploaded file, preview it, or ask for a column mapping."""
-        await admin.require_login(request)
         async with import_lock:
             await asyncio.to_thread(_reset_upload_dir, get_upload_dir())
             try:
@@ -170,9 +170,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await node.execute(BeginImport())
             return False, preview
 
-    yield admin.page_route("/admin/stock/import", show_upload_form)
-    yield web.post("/admin/stock/import", upload_file)
-    yield admin.form_route("/admin/stock/import/continue", continue_import)
+    yield admin.page_route("/admin/stock/import", show_upload_form, Permission.PRODUCTS_WRITE)
+    yield admin.upload_route("/admin/stock/import", upload_file, Permission.PRODUCTS_WRITE)
+    yield admin.form_route("/admin/stock/import/continue", continue_import, Permission.PRODUCTS_WRITE)
 
 
 def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:

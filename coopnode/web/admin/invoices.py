@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import _, list_countries, translate_message
 from coopnode.common.money import parse_tax_rate_input
@@ -93,11 +94,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="order_updated")
 
     yield from _create_invoice_form_routes(admin)
-    yield admin.page_route(PATH, show_settings)
-    yield admin.form_route(PATH, save_settings)
-    yield admin.form_route("/admin/orders/{order}/invoice/{number}/void", void_invoice)
-    yield admin.page_route("/admin/orders/{order}/{kind:order|confirmation}", show_document)
-    yield admin.page_route("/admin/orders/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document)
+    yield admin.page_route(PATH, show_settings, Permission.INVOICES_READ)
+    yield admin.form_route(PATH, save_settings, Permission.INVOICES_WRITE)
+    yield admin.form_route("/admin/orders/{order}/invoice/{number}/void", void_invoice, Permission.INVOICES_WRITE)
+    yield admin.page_route("/admin/orders/{order}/{kind:order|confirmation}", show_document, Permission.ORDERS_READ)
+    yield admin.page_route(
+        "/admin/orders/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document, Permission.ORDERS_READ
+    )
 
 
 def _create_invoice_form_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -134,8 +137,8 @@ def _create_invoice_form_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error))
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="order_updated")
 
-    yield admin.page_route("/admin/orders/{order}/new-invoice", show_form)
-    yield admin.form_route("/admin/orders/{order}/new-invoice", issue_invoice)
+    yield admin.page_route("/admin/orders/{order}/new-invoice", show_form, Permission.INVOICES_READ)
+    yield admin.form_route("/admin/orders/{order}/new-invoice", issue_invoice, Permission.INVOICES_WRITE)
 
 
 def _parse_taxes(form: Form) -> list[Json]:

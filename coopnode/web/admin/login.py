@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
@@ -139,10 +140,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
-    yield admin.form_route("/admin/logout", log_out)
-    yield admin.page_route("/admin/sessions", show_sessions)
-    yield admin.form_route("/admin/sessions/end", revoke_session)
-    yield admin.form_route("/admin/passphrase", set_passphrase)
+    yield admin.form_route("/admin/logout", log_out, Permission.ADMIN_ACCESS)
+    yield admin.page_route("/admin/sessions", show_sessions, Permission.ADMIN_ACCESS)
+    yield admin.form_route("/admin/sessions/end", revoke_session, Permission.ADMIN_ACCESS)
+    yield admin.form_route("/admin/passphrase", set_passphrase, Permission.ADMIN_ACCESS)
 
 
 def _get_safe_next_path(path: str) -> str:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import replace
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
@@ -171,16 +172,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(RemoveSavedReply(form.get("name", "")))
         return see_other(f"{PATH}/replies", done="gone")
 
-    yield admin.page_route(PATH, list_orders)
-    yield admin.page_route(f"{PATH}/pick-list", show_pick_list)
-    yield admin.page_route(f"{PATH}/export", export_orders)
-    yield admin.page_route(f"{PATH}/replies", show_replies)
-    yield admin.form_route(f"{PATH}/replies", save_reply)
-    yield admin.form_route(f"{PATH}/replies/remove", remove_reply)
-    yield admin.page_route(f"{PATH}/{{order}}", show_order)
-    yield admin.form_route(f"{PATH}/{{order}}", post_order_event)
-    yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment)
-    yield admin.form_route(f"{PATH}/{{order}}/erase", erase_customer_data)
+    yield admin.page_route(PATH, list_orders, Permission.ORDERS_READ)
+    yield admin.page_route(f"{PATH}/pick-list", show_pick_list, Permission.ORDERS_READ)
+    yield admin.page_route(f"{PATH}/export", export_orders, Permission.ORDERS_READ)
+    yield admin.page_route(f"{PATH}/replies", show_replies, Permission.ORDERS_READ)
+    yield admin.form_route(f"{PATH}/replies", save_reply, Permission.ORDERS_WRITE)
+    yield admin.form_route(f"{PATH}/replies/remove", remove_reply, Permission.ORDERS_WRITE)
+    yield admin.page_route(f"{PATH}/{{order}}", show_order, Permission.ORDERS_READ)
+    yield admin.form_route(f"{PATH}/{{order}}", post_order_event, Permission.ORDERS_READ)
+    yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment, Permission.PAYMENTS_WRITE)
+    yield admin.form_route(f"{PATH}/{{order}}/erase", erase_customer_data, Permission.SETTINGS_WRITE)
 
 
 def _get_side(request: web.Request) -> str:

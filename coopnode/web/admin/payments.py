@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.protocol.orders.events import PaymentKind
@@ -64,9 +65,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(RemovePaymentMethod(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_payment_methods)
-    yield admin.form_route(PATH, save_payment_method)
-    yield admin.form_route(f"{PATH}/remove", remove_payment_method)
+    yield admin.page_route(PATH, show_payment_methods, Permission.PAYMENTS_READ)
+    yield admin.form_route(PATH, save_payment_method, Permission.BANK_DETAILS_WRITE, fresh=True)
+    yield admin.form_route(f"{PATH}/remove", remove_payment_method, Permission.BANK_DETAILS_WRITE, fresh=True)
 
 
 def _parse_form(form: Form) -> AddPaymentMethod:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import _, translate_message
@@ -102,12 +103,12 @@ def _create_proposal_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except NodeError as error:
             return await show_amendment_form(request, form, translate_message(error))
 
-    yield admin.form_route(f"{PROPOSAL_PATH}/withdraw", withdraw)
-    yield admin.form_route(f"{PROPOSAL_PATH}/endorse", endorse)
-    yield admin.form_route(f"{PROPOSAL_PATH}/nominate", nominate)
-    yield admin.form_route(f"{PROPOSAL_PATH}/candidacy", answer_nomination)
-    yield admin.page_route(f"{PROPOSAL_PATH}/amend", show_amendment_form)
-    yield admin.form_route(f"{PROPOSAL_PATH}/amend", amend)
+    yield admin.form_route(f"{PROPOSAL_PATH}/withdraw", withdraw, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PROPOSAL_PATH}/endorse", endorse, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PROPOSAL_PATH}/nominate", nominate, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PROPOSAL_PATH}/candidacy", answer_nomination, Permission.GOVERNANCE_VOTE)
+    yield admin.page_route(f"{PROPOSAL_PATH}/amend", show_amendment_form, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PROPOSAL_PATH}/amend", amend, Permission.GOVERNANCE_VOTE)
 
 
 def _get_value_labels(effect_kind: str) -> dict[str, str]:
@@ -157,5 +158,5 @@ def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await show_page(request, translate_message(error))
         return see_other("/admin/proxy", done="awaiting_block")
 
-    yield admin.page_route("/admin/proxy", show_page)
-    yield admin.form_route("/admin/proxy", submit)
+    yield admin.page_route("/admin/proxy", show_page, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route("/admin/proxy", submit, Permission.GOVERNANCE_VOTE)

@@ -7,6 +7,7 @@ from decimal import Decimal, InvalidOperation
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -63,10 +64,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(HideTestimonial(form.get("key", "")))
         return see_other("/admin/profile", done="gone")
 
-    yield admin.page_route("/admin/profile", show_profile)
-    yield admin.form_route("/admin/profile", save_profile)
-    yield admin.form_route("/admin/testimonials", publish_testimonial)
-    yield admin.form_route("/admin/testimonials/hide", hide_testimonial)
+    yield admin.page_route("/admin/profile", show_profile, Permission.SETTINGS_READ)
+    yield admin.form_route("/admin/profile", save_profile, Permission.SETTINGS_WRITE)
+    yield admin.form_route("/admin/testimonials", publish_testimonial, Permission.SETTINGS_WRITE)
+    yield admin.form_route("/admin/testimonials/hide", hide_testimonial, Permission.SETTINGS_WRITE)
 
 
 def _to_form_values(profile: Json, name: str) -> Json:

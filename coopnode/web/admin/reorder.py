@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchQuery
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
@@ -67,6 +68,6 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
         await admin.node.execute(RemoveReorderRule(form.get("sku", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_low_stock)
-    yield admin.form_route(PATH, save_reorder_rule)
-    yield admin.form_route(f"{PATH}/remove", remove_reorder_rule)
+    yield admin.page_route(PATH, show_low_stock, Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, save_reorder_rule, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/remove", remove_reorder_rule, Permission.PURCHASING_WRITE)

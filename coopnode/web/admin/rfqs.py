@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec import structs
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
@@ -77,9 +78,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         rooms = (await admin.node.execute(request)).rooms
         return see_other(f"{ROOMS_PATH}/{rooms[0].room}" if len(rooms) == 1 else ROOMS_PATH)
 
-    yield admin.page_route(PATH, show_responses)
-    yield admin.form_route(PATH, publish_rfq)
-    yield admin.form_route(f"{PATH}/remove", withdraw_rfq)
-    yield admin.form_route(f"{PATH}/respond", respond_to_rfq)
-    yield admin.form_route(f"{PATH}/accept", accept_responses)
-    yield admin.form_route(f"{PATH}/send", send_private_rfq)
+    yield admin.page_route(PATH, show_responses, Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, publish_rfq, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/remove", withdraw_rfq, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/respond", respond_to_rfq, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/accept", accept_responses, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/send", send_private_rfq, Permission.PURCHASING_WRITE)

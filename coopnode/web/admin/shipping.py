@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import Message
@@ -61,9 +62,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(RemoveShippingMethod(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_shipping_methods)
-    yield admin.form_route(PATH, save_shipping_method)
-    yield admin.form_route(f"{PATH}/remove", remove_shipping_method)
+    yield admin.page_route(PATH, show_shipping_methods, Permission.SETTINGS_READ)
+    yield admin.form_route(PATH, save_shipping_method, Permission.SETTINGS_WRITE)
+    yield admin.form_route(f"{PATH}/remove", remove_shipping_method, Permission.SETTINGS_WRITE)
 
 
 def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:

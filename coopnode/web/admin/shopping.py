@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.shopping.rpc_schemas import ListShoppingLists, RemoveShoppingList, SaveShoppingList
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -31,6 +32,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(RemoveShoppingList(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_lists)
-    yield admin.form_route(PATH, save_list)
-    yield admin.form_route(f"{PATH}/remove", remove_list)
+    yield admin.page_route(PATH, show_lists, Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, save_list, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/remove", remove_list, Permission.PURCHASING_WRITE)

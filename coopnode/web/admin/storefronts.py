@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
@@ -205,18 +206,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_add_item(request, member, sku, translate_message(error), 400)
         return see_other(ADD_ITEM_PATH, member=member, sku=sku, done="license_requested")
 
-    yield admin.page_route(PATH, show_overview)
-    yield admin.form_route("/admin/storefront", save_storefront)
-    yield admin.form_route("/admin/storefront/remove", remove_storefront)
-    yield admin.form_route(f"{PATH}/license", grant_license)
-    yield admin.form_route(f"{PATH}/license/revoke", revoke_license)
-    yield admin.form_route(f"{PATH}/license/reject", reject_license_request)
-    yield admin.form_route(f"{PATH}/license/request", request_license)
-    yield admin.form_route(f"{PATH}/mark-paid", mark_commission_paid)
-    yield admin.page_route(ADD_ITEM_PATH, show_add_item)
-    yield admin.form_route(ADD_ITEM_PATH, add_item)
-    yield admin.page_route(f"{PATH}/{{key}}", show_storefront)
-    yield admin.form_route(f"{PATH}/{{key}}", edit_section)
+    yield admin.page_route(PATH, show_overview, Permission.PRODUCTS_READ)
+    yield admin.form_route("/admin/storefront", save_storefront, Permission.PRODUCTS_WRITE)
+    yield admin.form_route("/admin/storefront/remove", remove_storefront, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{PATH}/license", grant_license, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{PATH}/license/revoke", revoke_license, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{PATH}/license/reject", reject_license_request, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{PATH}/license/request", request_license, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{PATH}/mark-paid", mark_commission_paid, Permission.PAYMENTS_WRITE)
+    yield admin.page_route(ADD_ITEM_PATH, show_add_item, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(ADD_ITEM_PATH, add_item, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(f"{PATH}/{{key}}", show_storefront, Permission.PRODUCTS_READ)
+    yield admin.form_route(f"{PATH}/{{key}}", edit_section, Permission.PRODUCTS_WRITE)
 
 
 def _get_multiline(form: Form, name: str) -> str:

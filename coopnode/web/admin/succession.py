@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
@@ -78,7 +79,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         disposition = f'attachment; filename="{path.replace("/", "-")}"'
         return web.Response(body=record.data, headers={"Content-Disposition": disposition})
 
-    yield admin.page_route(PATH, show_page)
-    yield admin.form_route(PATH, move)
-    yield admin.form_route(f"{PATH}/invite", invite)
-    yield admin.page_route(f"{PATH}/record", download_record)
+    yield admin.page_route(PATH, show_page, Permission.GOVERNANCE_READ)
+    yield admin.form_route(PATH, move, Permission.GOVERNANCE_VOTE, fresh=True)
+    yield admin.form_route(f"{PATH}/invite", invite, Permission.GOVERNANCE_VOTE)
+    yield admin.page_route(f"{PATH}/record", download_record, Permission.GOVERNANCE_READ)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate
@@ -46,9 +47,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(RemoveTaxRate(values["destination"], values["postcode"], values["tax_class"]))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_tax_rates)
-    yield admin.form_route(PATH, save_tax_rate)
-    yield admin.form_route(f"{PATH}/remove", remove_tax_rate)
+    yield admin.page_route(PATH, show_tax_rates, Permission.INVOICES_READ)
+    yield admin.form_route(PATH, save_tax_rate, Permission.INVOICES_WRITE)
+    yield admin.form_route(f"{PATH}/remove", remove_tax_rate, Permission.INVOICES_WRITE)
 
 
 def _get_values(form: Form) -> dict[str, str]:

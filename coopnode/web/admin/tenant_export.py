@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.schemas import Json
@@ -69,6 +70,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         require_tenant()
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: CLOSE_COMMAND})
 
-    yield admin.page_route(MOVE_PATH, show_export)
-    yield admin.form_route(MOVE_PATH, request_export)
-    yield admin.form_route(f"{MOVE_PATH}/close", close_tenant)
+    yield admin.page_route(MOVE_PATH, show_export, Permission.SECURITY_WRITE)
+    yield admin.form_route(MOVE_PATH, request_export, Permission.SECURITY_WRITE, fresh=True)
+    yield admin.form_route(f"{MOVE_PATH}/close", close_tenant, Permission.SECURITY_WRITE, fresh=True)

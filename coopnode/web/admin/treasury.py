@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
@@ -99,11 +100,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         disposition = f'attachment; filename="treasury.{_FILE_EXTENSIONS[JournalFormat(export_format)]}"'
         return web.Response(text=result.text, content_type=content_type, headers={"Content-Disposition": disposition})
 
-    yield admin.page_route(PATH, show_treasury)
-    yield admin.form_route(PATH, record_entry)
-    yield admin.form_route(f"{PATH}/proof", request_proof)
-    yield admin.form_route(f"{PATH}/cost", set_node_cost)
-    yield admin.page_route(f"{PATH}/export", export_journal)
+    yield admin.page_route(PATH, show_treasury, Permission.TREASURY_READ)
+    yield admin.form_route(PATH, record_entry, Permission.TREASURY_WRITE)
+    yield admin.form_route(f"{PATH}/proof", request_proof, Permission.TREASURY_WRITE)
+    yield admin.form_route(f"{PATH}/cost", set_node_cost, Permission.TREASURY_WRITE)
+    yield admin.page_route(f"{PATH}/export", export_journal, Permission.TREASURY_READ)
 
 
 def _read_entry_form(form: Form) -> RecordJournalEntry:

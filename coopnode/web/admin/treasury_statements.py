@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.treasury.rpc_schemas import ExportStatements, GetStatement, MarkStatementPaid
@@ -62,8 +63,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, period, "", translate_message(error), 400)
         return see_other(PATH, period=period, done="journal_entry_recorded")
 
-    yield admin.page_route(PATH, show_statement)
-    yield admin.form_route(PATH, mark_paid)
+    yield admin.page_route(PATH, show_statement, Permission.TREASURY_READ)
+    yield admin.form_route(PATH, mark_paid, Permission.TREASURY_WRITE)
 
 
 def _shift_month(month: int, offset: int) -> str:

@@ -18,6 +18,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 import coopnode
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
 from coopnode.common.money import format_money
@@ -178,6 +179,7 @@ async def render_page(
             "images": node.context.config.images,
             "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
+            "can": lambda name: bool(Permission(name)) and is_logged_in,
             "orders_waiting": tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)) if is_logged_in else 0,
             "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",
         }
@@ -205,7 +207,12 @@ def render_locked_page(prefix: str, error_message: str) -> web.Response:
 
 
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
-    common = {"is_logged_in": False, "language": i18n.get_locale(), "return_path": quote(visitor.path, safe="")}
+    common = {
+        "is_logged_in": False,
+        "can": lambda _name: False,
+        "language": i18n.get_locale(),
+        "return_path": quote(visitor.path, safe=""),
+    }
     text = _TEMPLATES.get_template(template).render({**common, **values})
     # Pages vary by visitor, so shared caches must not store them.
     headers = {

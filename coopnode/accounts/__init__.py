@@ -1,0 +1,1 @@
+"""Users of a node: roles, credentials, sessions and the audit log."""
