@@ -6,6 +6,8 @@ data from peers raises `ProtocolError` instead.
 
 from __future__ import annotations
 
+from typing import Self
+
 from coopnode.common.i18n import Message
 
 _MAX_INPUT_LENGTH = 60
@@ -33,6 +35,12 @@ class NodeError(TranslatableError):
         super().__init__(message, **values)
         self.status = status
         self.code = code
+        self.field = ""
+
+    def for_field(self, name: str) -> Self:
+        """Name the input field that caused the error, so that a form can show the message beside it."""
+        self.field = name
+        return self
 
 
 class NotFoundError(NodeError):

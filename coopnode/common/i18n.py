@@ -152,7 +152,7 @@ def _format_number(number_text: str, currency: str | None, language: str) -> str
     """
     from babel import numbers
 
-    number, locale = Decimal(number_text), _get_cldr_locale(language)
+    number, locale = Decimal(number_text), get_cldr_locale(language)
     pattern = locale.decimal_formats[None] if currency is None else locale.currency_formats["standard"]
     if currency is not None and numbers.get_currency_symbol(currency, locale)[-1].isalpha():
         # Babel does not apply CLDR's currency spacing, which separates a symbol that ends in a letter from the digits.
@@ -167,7 +167,7 @@ def format_calendar_date(day: date) -> str:
     """Format a date: "14 Mar 2027", "14.03.2027"."""
     from babel import dates
 
-    return dates.format_date(day, "medium", _get_cldr_locale(get_locale()))
+    return dates.format_date(day, "medium", get_cldr_locale(get_locale()))
 
 
 def format_local_datetime(time: datetime) -> str:
@@ -176,7 +176,7 @@ def format_local_datetime(time: datetime) -> str:
 
     return (
         f"{format_calendar_date(time)}, "
-        f"{dates.format_time(time.time(), 'short', locale=_get_cldr_locale(get_locale()))}"
+        f"{dates.format_time(time.time(), 'short', locale=get_cldr_locale(get_locale()))}"
     )
 
 
@@ -211,13 +211,7 @@ def is_current_currency(code: str) -> bool:
 
 def get_country_name(code: str) -> str:
     """Return the name of a country in the current locale, or its ISO 3166-1 code if it is unknown."""
-    return str(_get_cldr_locale(get_locale()).territories.get(code, code))
-
-
-def list_countries(codes: Iterable[str]) -> list[tuple[str, str]]:
-    """Return (code, name) for each country, in the alphabetical order of the current locale's names."""
-    countries = [(code, get_country_name(code)) for code in codes]
-    return sorted(countries, key=lambda country: unicodedata.normalize("NFD", country[1]))
+    return str(get_cldr_locale(get_locale()).territories.get(code, code))
 
 
 def negotiate_locale(accept_language: str) -> str:
@@ -236,7 +230,8 @@ def find_supported_locale(tags: Iterable[str]) -> str | None:
 
 
 @cache
-def _get_cldr_locale(language: str) -> Locale:
+def get_cldr_locale(language: str) -> Locale:
+    """Return Babel's locale data for one of `LANGUAGES`."""
     from babel import Locale
 
     return Locale.parse(_CLDR_LOCALES.get(language, language))

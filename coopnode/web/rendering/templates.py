@@ -20,7 +20,7 @@ from markupsafe import Markup
 import coopnode
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.common import i18n
+from coopnode.common import i18n, regions
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
@@ -112,6 +112,9 @@ def _create_jinja_environment() -> jinja2.Environment:
         gettext=i18n._,
         link=filters.render_link,
         money=format_money,
+        list_countries=regions.list_countries,
+        list_currencies=regions.list_currencies,
+        list_languages=regions.list_languages,
     )
     return jinja_env
 
@@ -172,6 +175,7 @@ async def render_page(
             "coop": membership.roster.name,
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
+            "request_path": request.path,
             "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
             "alerts": get_alerts(tx, node.context, is_public=not is_logged_in),

@@ -31,6 +31,7 @@ from coopnode.web.shop import shopping as shopping_pages
 
 STATIC_FILES = {
     "style.css": "text/css",
+    "admin.css": "text/css",
     "icon.svg": "image/svg+xml",
     "page.js": "text/javascript",
     "admin.js": "text/javascript",

@@ -26,7 +26,7 @@ async function saveQuantity(form) {
   }
 }
 
-for (const form of document.querySelectorAll(".count")) {
+for (const form of document.querySelectorAll("form.count")) {
   const input = form.elements.quantity;
   input.addEventListener("input", () => input.setCustomValidity(""));
   input.addEventListener("change", () => input.value.trim() && saveQuantity(form));

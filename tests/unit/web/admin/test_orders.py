@@ -69,7 +69,7 @@ async def test_orders_needing_attention_are_highlighted(anna: AdminSession, orde
     page = parse_page(await anna.get(ORDERS))
     assert "Accept order →" in page.text
     assert "Fulfill order →" in page.text
-    assert "My shop 2 orders need attention" in page.text
+    assert "Orders 2 orders need attention" in page.text
     assert "2 orders need attention" in parse_page(await anna.get("/admin")).text
     assert "need attention" not in parse_page(await anna.node.get("/")).text, "hidden from guests"
     results = parse_page(await anna.get(f"{ORDERS}?q=muster&status=needs_action"))
