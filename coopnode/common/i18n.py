@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import gettext as gettext
 import re
-import unicodedata
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -175,8 +174,7 @@ def format_local_datetime(time: datetime) -> str:
     from babel import dates
 
     return (
-        f"{format_calendar_date(time)}, "
-        f"{dates.format_time(time.time(), 'short', locale=get_cldr_locale(get_locale()))}"
+        f"{format_calendar_date(time)}, {dates.format_time(time.time(), 'short', locale=get_cldr_locale(get_locale()))}"
     )
 
 

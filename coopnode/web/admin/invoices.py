@@ -9,8 +9,9 @@ from msgspec.structs import asdict
 
 from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import _, list_countries, translate_message
+from coopnode.common.i18n import _, translate_message
 from coopnode.common.money import parse_tax_rate_input
+from coopnode.common.regions import list_countries
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
 from coopnode.protocol.orders.transitions import OrderSide

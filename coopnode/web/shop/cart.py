@@ -19,8 +19,9 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import get_locale, list_countries, translate_message
+from coopnode.common.i18n import get_locale, translate_message
 from coopnode.common.money import parse_quantity_input
+from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
