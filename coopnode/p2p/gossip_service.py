@@ -479,16 +479,15 @@ class GossipService:
         if self._is_stopped:  # connections emit buffered events until they close, when the database may be closed
             coroutine.close()
             return
-        task = asyncio.create_task(_run_logging_errors(coroutine), name=name)
+        task = asyncio.create_task(coroutine, name=name)
         self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(self._on_task_done)
 
-
-async def _run_logging_errors(coroutine: Coroutine[Any, Any, Any]) -> None:
-    """Run a connection task and log its errors, so that they cannot stop the node."""
-    try:
-        await coroutine
-    except (NoResponseError, InternalError, StorageUnavailableError) as error:
-        log.debug("Connection task aborted: %s", error)
-    except Exception:
-        log.exception("Connection task failed")
+    def _on_task_done(self, task: asyncio.Task[Any]) -> None:
+        """Log a connection task's error, which must not stop the node."""
+        self._tasks.discard(task)
+        error = None if task.cancelled() else task.exception()
+        if isinstance(error, NoResponseError | InternalError | StorageUnavailableError):
+            log.debug("Connection task aborted: %s", error)
+        elif error is not None:
+            log.error("Connection task failed", exc_info=error)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import shutil
 import time
 from collections.abc import AsyncIterator
@@ -136,6 +137,14 @@ async def test_stopping_node_starts_no_catch_up_tasks(cluster: LiveCluster) -> N
     before = asyncio.all_tasks()
     anna.node.gossiper.schedule_catch_up(connection)
     assert asyncio.all_tasks() == before
+
+
+async def test_task_cancelled_before_it_starts_is_closed(cluster: LiveCluster) -> None:
+    (anna,) = await cluster.create_coop("anna")
+    work = asyncio.sleep(60)
+    anna.node.gossiper._spawn(work, "never started")
+    await anna.node.gossiper.stop()
+    assert inspect.getcoroutinestate(work) == inspect.CORO_CLOSED
 
 
 # Misbehaving peers
