@@ -135,6 +135,16 @@ def postgresql(request: pytest.FixtureRequest) -> Iterator[None]:
         postgres.get_server().remove()
 
 
+@pytest.fixture(scope="session", autouse=True)
+def cache_signatures() -> Iterator[None]:
+    """Spare the nodes in this process from repeating each other's signature verifications."""
+    from tests.support.signature_cache import CachingPublicKey
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("coopnode.protocol.crypto.keys.Ed25519PublicKey", CachingPublicKey)
+        yield
+
+
 @pytest.fixture(autouse=True)
 def close_postgres_databases(postgresql: None) -> Iterator[None]:
     """Close the PostgreSQL databases that a test left open."""

@@ -20,6 +20,7 @@ from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common import config as config_module
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import keystore
+from tests.support.fork_server import ForkedCommand, run_forked
 
 TIMEOUT_SECONDS = 60.0
 
@@ -45,7 +46,7 @@ class ShopProcess:
 
     def __init__(self, home: Path) -> None:
         self.home = home
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: subprocess.Popen[bytes] | ForkedCommand | None = None
         self.command_prefix: list[str] = []
         """Prefix for the command that starts the node, for example to enter a network namespace."""
         self.module = "coopnode"
@@ -81,8 +82,7 @@ class ShopProcess:
 
     def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
         """Run a CLI command and return the completed process."""
-        command = [sys.executable, "-m", "coopnode", "--home", str(self.home), *args]
-        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        return run_forked(["--home", str(self.home), *args], timeout_s=120)
 
     def cli(self, *args: str) -> str:
         """Run a CLI command, assert that it succeeds, and return its output."""
@@ -116,19 +116,13 @@ class ShopProcess:
 
     def launch(self) -> None:
         """Start the node without waiting."""
-        log = (self.home / "log.txt").open("ab")
-        command = [
-            *self.command_prefix,
-            sys.executable,
-            "-m",
-            self.module,
-            "--home",
-            str(self.home),
-            "run",
-            "--verbose",
-        ]
-        self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
-        log.close()
+        args, log_path = ["--home", str(self.home), "run", "--verbose"], self.home / "log.txt"
+        with log_path.open("ab") as log:
+            if self.command_prefix or self.module != "coopnode":
+                command = [*self.command_prefix, sys.executable, "-m", self.module, *args]
+                self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            else:
+                self.process = ForkedCommand(args, stdout=log_path, stderr=log_path)
 
     def _is_up(self) -> bool:
         assert self.process is not None

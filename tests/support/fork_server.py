@@ -1,0 +1,78 @@
+"""Run `coopnode` commands in processes forked from a server that has already imported the package.
+
+Importing takes seconds of CPU time, and the suite starts hundreds of nodes. A forked node is a real process in every
+other respect. `make demo` and tests/unit/cli cover starting from a new interpreter.
+"""
+
+from __future__ import annotations
+
+import multiprocessing.connection
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+_CONTEXT = multiprocessing.get_context("forkserver")
+_CONTEXT.set_forkserver_preload([__name__, "coopnode.cli.rpc_local", "coopnode.web.app"])
+# multiprocessing polls all children whenever it starts one, and two threads must not read the same exit status.
+_LOCK = threading.Lock()
+
+
+class ForkedCommand:
+    """A running command, with the subset of the `subprocess.Popen` interface that tests use."""
+
+    def __init__(self, args: Sequence[str], *, stdout: Path, stderr: Path) -> None:
+        """Start `coopnode ARGS` with the current environment, appending its output to the given files."""
+        self.args = list(args)
+        self._process = _CONTEXT.Process(target=_run, args=(self.args, dict(os.environ), stdout, stderr), daemon=True)
+        with _LOCK:
+            self._process.start()
+        assert self._process.pid is not None
+        self.pid = self._process.pid
+
+    def poll(self) -> int | None:
+        """Return the exit status, or None while the command runs."""
+        with _LOCK:
+            return self._process.exitcode
+
+    def wait(self, timeout: float) -> int:
+        """Return the exit status. Raises subprocess.TimeoutExpired after `timeout` seconds."""
+        if self.poll() is None:
+            multiprocessing.connection.wait([self._process.sentinel], timeout)
+        if (status := self.poll()) is None:
+            raise subprocess.TimeoutExpired(self.args, timeout)
+        return status
+
+    def send_signal(self, number: int) -> None:
+        """Send a signal unless the command has exited."""
+        if self.poll() is None:
+            os.kill(self.pid, number)
+
+
+def run_forked(args: Sequence[str], *, timeout_s: float) -> subprocess.CompletedProcess[str]:
+    """Run `coopnode ARGS` to the end and return its output. Raises subprocess.TimeoutExpired after killing it."""
+    with tempfile.TemporaryDirectory() as directory:
+        stdout, stderr = Path(directory, "stdout"), Path(directory, "stderr")
+        command = ForkedCommand(args, stdout=stdout, stderr=stderr)
+        try:
+            status = command.wait(timeout_s)
+        finally:
+            command.send_signal(signal.SIGKILL)
+        return subprocess.CompletedProcess(command.args, status, stdout.read_text(), stderr.read_text())
+
+
+def _run(args: list[str], environment: dict[str, str], stdout: Path, stderr: Path) -> None:
+    from coopnode.cli import main
+
+    os.environ.clear()
+    os.environ.update(environment)
+    for descriptor, path, mode in ((0, Path(os.devnull), "rb"), (1, stdout, "ab"), (2, stderr, "ab")):
+        with path.open(mode) as file:
+            os.dup2(file.fileno(), descriptor)
+    sys.argv = ["coopnode", *args]
+    sys.orig_argv = [sys.executable, "-m", *sys.argv]  # what `coopnode restart` executes
+    main(prog_name="coopnode")
