@@ -50,11 +50,17 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
     return output.getvalue()
 
 
-def get_image_source(listing: Mapping[str, Any]) -> str | None:
-    """Return the hash or URL of a listing's first image, or None."""
-    return next(iter([*listing.get("images", ()), *listing.get("image_urls", ())]), None)
+def list_image_sources(listing: Mapping[str, Any]) -> list[str]:
+    """Return the hashes in hex, then the URLs, of a listing's images."""
+    hashes = (digest if isinstance(digest, str) else digest.hex() for digest in listing.get("images", ()))
+    return [*hashes, *listing.get("image_urls", ())]
 
 
-def get_image_version(listing: Mapping[str, Any]) -> str:
-    """Return a cache-busting token that changes with the listing's first image."""
-    return sha256((get_image_source(listing) or "").encode()).hexdigest()[:12]
+def get_image_source(listing: Mapping[str, Any], index: int = 0) -> str | None:
+    """Return the hash or URL of one of a listing's images, or None."""
+    return next(iter(list_image_sources(listing)[index:]), None)
+
+
+def get_image_version(listing: Mapping[str, Any], index: int = 0) -> str:
+    """Return a cache-busting token that changes with one of a listing's images."""
+    return sha256((get_image_source(listing, index) or "").encode()).hexdigest()[:12]

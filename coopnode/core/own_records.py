@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import chain
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
@@ -10,7 +11,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
@@ -20,16 +21,21 @@ def publish_records(
     tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]
 ) -> PostCommit:
     """Publish records in this member's catalog; a value of None deletes one. Raises InvalidInputError."""
-    try:
-        encoded = [
-            (collection, key, None if value is None else records.encode_record(collection, key, value))
-            for collection, key, value in rows
-        ]
-    except ProtocolError as error:
-        raise InvalidInputError("Cannot publish: {detail}.", detail=error.detail, code=error.reason.value) from error
+    encoded = [
+        (collection, key, None if value is None else encode_own_record(collection, key, value))
+        for collection, key, value in rows
+    ]
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
     return context.publish(tx)
+
+
+def encode_own_record(collection: str, key: bytes, value: Json) -> bytes:
+    """Validate and encode a record that this member is about to publish. Raises InvalidInputError."""
+    try:
+        return records.encode_record(collection, key, value)
+    except ProtocolError as error:
+        raise InvalidInputError("Cannot publish: {detail}.", detail=error.detail, code=error.reason.value) from error
 
 
 def omit_empty(fields: Mapping[str, object]) -> Json:
@@ -81,6 +87,16 @@ def get_own_record(tx: Transaction, context: NodeContext, collection: str, key: 
     """Return a record from this member's own catalog, or None if it does not exist."""
     is_pending, value = tx.pending_edits.get(collection, key)
     return value if is_pending else tx.catalogs.get(_own_stream(context, collection), collection, key)
+
+
+def rebuild_inventory_index(tx: Transaction, member_id: bytes) -> None:
+    """Index this member's products again, after the catalog was changed by something other than their own edits."""
+    stream = StreamId(member_id, STREAM_PUBLIC)
+    listings, stock = (
+        chain(tx.catalogs.iter_records(stream, collection), tx.pending_edits.get_collection_edits(collection).items())
+        for collection in (LISTING, STOCK)
+    )
+    tx.inventory.rebuild(listings, stock)
 
 
 def _own_stream(context: NodeContext, collection: str) -> StreamId:

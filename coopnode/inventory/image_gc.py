@@ -17,6 +17,7 @@ from typing import Protocol
 
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
+from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageFile, ImageStore
 
@@ -75,6 +76,9 @@ def iter_records_with_hashes(tx: Transaction, member_id: bytes) -> Iterator[tupl
     for collection, key, pending_value in tx.pending_edits.iter_all():
         if pending_value is not None and _HASH_PREFIX in pending_value:
             yield collection, key, pending_value
+    for key, value in tx.inventory.iter_unpublished():
+        if _HASH_PREFIX in value:
+            yield LISTING, key, value
 
 
 def collect_unused_images(tx: Transaction, image_store: ImageStore, member_id: bytes, now_s: float) -> int:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from itertools import chain
+
 from msgspec.structs import asdict
 
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.image_processing import list_image_sources
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
@@ -17,12 +21,15 @@ from coopnode.core.rpc import mutation, query
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     GetInventoryItem,
+    GetProductVariants,
     InventoryItem,
     InventoryItemDetails,
     InventoryPage,
     ListingChanged,
     ListInventory,
+    ProductVariants,
     RemoveListing,
+    SaveProduct,
     SetStock,
     StockChanged,
 )
@@ -32,12 +39,13 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR, SORT_ORDERS, STOCK_CONDITIONS, InventoryFilter
 
 
 def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> tuple[StockChanged, PostCommit]:
     """Set a product's stock quantity or availability."""
     sku = request.sku
-    if own_records.get_own_record(tx, context, LISTING, _parse_listing_key(sku)) is None:
+    if _find_listing(tx, context, _parse_listing_key(sku)) is None:
         raise NotFoundError(
             "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
             "it with `coopnode stock import` or `coopnode stock add`.",
@@ -65,52 +73,96 @@ def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> t
 
 def remove_listing(tx: Transaction, context: NodeContext, request: RemoveListing) -> tuple[ListingChanged, PostCommit]:
     """Remove a listing and its stock from the catalog."""
-    key, _ = _require_listing(tx, context, request.sku)
-    tx.pending_edits.add(
-        [(LISTING, key, None), *((STOCK, stock_key, None) for stock_key in _find_stock_keys(tx, context, key))]
-    )
+    _require_listing(tx, context, request.sku)
+    queue_removal(tx, context, [request.sku])
     post_commit = context.publish(tx)
     return ListingChanged(get_publication_status(tx, context), request.sku), post_commit
+
+
+def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) -> tuple[ListingChanged, PostCommit]:
+    """Save and remove the listings of a product in one transaction."""
+    queue_removal(tx, context, request.removed_skus)
+    for index, variant in enumerate(request.variants):
+        try:
+            key = _parse_listing_key(variant.sku)
+            if variant.is_new and _find_listing(tx, context, key) is not None:
+                raise InvalidInputError("You already have a product with this SKU.")
+        except InvalidInputError as error:
+            error.for_field(f"sku{index}")
+            raise
+        queue_listing(tx, variant.sku, variant.listing, is_published=request.is_published)
+        if variant.quantity_milli is not None:
+            queue_quantity(tx, context, variant.sku, variant.quantity_milli)
+    post_commit = own_records.publish_records(tx, context, ())
+    return ListingChanged(get_publication_status(tx, context), request.variants[0].sku), post_commit
 
 
 def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInventoryItem) -> InventoryItemDetails:
     """Return one of the member's listings with its stock, including unpublished changes."""
     key, value = _require_listing(tx, context, request.sku)
-    item = _build_item(tx, context, key, value, is_pending=tx.pending_edits.get(LISTING, key)[0])
-    return InventoryItemDetails(**asdict(item), listing=records.decode_record(LISTING, key, value))
+    listing = records.decode_record(LISTING, key, value)
+    return InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=listing)
+
+
+def get_product_variants(tx: Transaction, context: NodeContext, request: GetProductVariants) -> ProductVariants:
+    """Return the variants of the product that a listing belongs to, by title."""
+    item = get_inventory_item(tx, context, GetInventoryItem(request.sku))
+    skus = tx.inventory.list_variants(item.listing.get("variant_of", ""))
+    return ProductVariants([get_inventory_item(tx, context, GetInventoryItem(sku)) for sku in skus] or [item])
 
 
 def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory) -> InventoryPage:
-    """List the member's listings in SKU order, including unpublished changes."""
-    stream = StreamId(context.member_id, STREAM_PUBLIC)
-    rows = dict(tx.catalogs.iter_records(stream, LISTING))
-    pending = tx.pending_edits.get_collection_edits(LISTING)
-    pending_stock = tx.pending_edits.get_collection_edits(STOCK)
-    for key, value in pending.items():
-        if value is None:
-            rows.pop(key, None)
-        else:
-            rows[key] = value
-    keys = sorted(rows)
-    if request.text:
-        text = request.text.casefold()
-        keys = [
-            key
-            for key in keys
-            if text in key.decode().casefold()
-            or text in records.decode_record(LISTING, key, rows[key])["title"].casefold()
-        ]
+    """Return one page of the member's listings, including unpublished ones."""
+    if request.sort not in SORT_ORDERS:
+        raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
+    if request.stock and request.stock not in STOCK_CONDITIONS:
+        raise InvalidInputError("Unknown stock filter. Choose one of: {choices}.", choices=", ".join(STOCK_CONDITIONS))
+    inventory_filter = InventoryFilter(request.text, request.is_published, request.stock, request.category)
+    limit, offset = max(0, request.limit), max(0, request.offset)
+    keys = [sku.encode() for sku in tx.inventory.search(inventory_filter, request.sort, limit, offset)]
     items = [
-        _build_item(
-            tx,
-            context,
-            key,
-            rows[key],
-            is_pending=key in pending or records.make_stock_key(key.decode()) in pending_stock,
-        )
-        for key in keys[request.offset : request.offset + request.limit]
+        _build_item(tx, context, key, records.decode_record(LISTING, key, value))
+        for key in keys
+        if (value := _find_listing(tx, context, key)) is not None
     ]
-    return InventoryPage(get_publication_status(tx, context), len(keys), request.offset, items)
+    total = len(keys) if not offset and len(keys) < limit else tx.inventory.count(inventory_filter)
+    return InventoryPage(get_publication_status(tx, context), total, request.offset, items)
+
+
+# Helpers shared with the bulk actions. The caller publishes what they queue.
+
+
+def queue_listing(tx: Transaction, sku: str, listing: Json, *, is_published: bool | None = None) -> None:
+    """Queue a listing, and publish or unpublish it unless *is_published* is None. Raises InvalidInputError."""
+    key = _parse_listing_key(sku)
+    value = own_records.encode_own_record(LISTING, key, listing)
+    if is_published is False:
+        # The stock record stays in the catalog, because open orders still change it.
+        tx.inventory.save_unpublished(key, value)
+        tx.pending_edits.add([(LISTING, key, None)])
+        return
+    if is_published:
+        tx.inventory.delete_unpublished(key)
+    tx.pending_edits.add([(LISTING, key, value)])
+
+
+def queue_quantity(tx: Transaction, context: NodeContext, sku: str, quantity_milli: int) -> None:
+    """Queue the stock quantity at the default location. Raises InvalidInputError."""
+    key, stock = records.make_stock_key(sku), {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
+    tx.pending_edits.add([(STOCK, key, own_records.encode_own_record(STOCK, key, stock))])
+
+
+def queue_removal(tx: Transaction, context: NodeContext, skus: Collection[str]) -> None:
+    """Queue the removal of listings, published or not, and of their stock at all locations."""
+    if not skus:
+        return
+    keys = {_parse_listing_key(sku) for sku in skus}
+    published = (key for key, _ in tx.catalogs.iter_records(StreamId(context.member_id, STREAM_PUBLIC), STOCK))
+    all_stock_keys = chain(published, tx.pending_edits.get_collection_edits(STOCK))
+    stock_keys = {stock_key for stock_key in all_stock_keys if stock_key.partition(b"\0")[0] in keys}
+    for key in keys:
+        tx.inventory.delete_unpublished(key)
+    tx.pending_edits.add([*((LISTING, key, None) for key in keys), *((STOCK, key, None) for key in stock_keys)])
 
 
 def get_listing_price(listing: Json) -> ListingPriceSchema | None:
@@ -119,19 +171,14 @@ def get_listing_price(listing: Json) -> ListingPriceSchema | None:
     return None if price is None else ListingPriceSchema(**price)
 
 
-def _find_stock_keys(tx: Transaction, context: NodeContext, key: bytes) -> list[bytes]:
-    """Return the keys of a listing's stock records at all locations, including unpublished ones."""
-    published = (
-        stock_key for stock_key, _ in tx.catalogs.iter_records(StreamId(context.member_id, STREAM_PUBLIC), STOCK)
-    )
-    all_keys = {*published, *tx.pending_edits.get_collection_edits(STOCK)}
-    return sorted(stock_key for stock_key in all_keys if stock_key.startswith(key + b"\0"))
+def _find_listing(tx: Transaction, context: NodeContext, key: bytes) -> bytes | None:
+    return own_records.get_own_record(tx, context, LISTING, key) or tx.inventory.get_unpublished(key)
 
 
 def _require_listing(tx: Transaction, context: NodeContext, sku: str) -> tuple[bytes, bytes]:
     """Return a listing's key and encoded value. Raises NotFoundError."""
     key = _parse_listing_key(sku)
-    value = own_records.get_own_record(tx, context, LISTING, key)
+    value = _find_listing(tx, context, key)
     if value is None:
         raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
     return key, value
@@ -146,9 +193,8 @@ def _parse_listing_key(sku: str) -> bytes:
         ) from error
 
 
-def _build_item(tx: Transaction, context: NodeContext, key: bytes, value: bytes, *, is_pending: bool) -> InventoryItem:
+def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> InventoryItem:
     sku = key.decode()
-    listing = records.decode_record(LISTING, key, value)
     stock_key = records.make_stock_key(sku)
     stock_value = own_records.get_own_record(tx, context, STOCK, stock_key)
     stock = {} if stock_value is None else records.decode_record(STOCK, stock_key, stock_value)
@@ -159,7 +205,10 @@ def _build_item(tx: Transaction, context: NodeContext, key: bytes, value: bytes,
         price=get_listing_price(listing),
         quantity=None if quantity is None else format_milli(quantity),
         available=stock.get("available") if quantity is None else quantity > 0,
-        is_pending=is_pending,
+        is_pending=tx.pending_edits.get(LISTING, key)[0] or tx.pending_edits.get(STOCK, stock_key)[0],
+        is_published=tx.inventory.get_unpublished(key) is None,
+        category=CATEGORY_SEPARATOR.join(listing.get("category", ())),
+        image=next(iter(list_image_sources(listing)), ""),
     )
 
 
@@ -168,5 +217,7 @@ OPERATIONS = (
     mutation(AddListing, add_listing),
     mutation(RemoveListing, remove_listing),
     query(GetInventoryItem, get_inventory_item),
+    mutation(SaveProduct, save_product),
+    query(GetProductVariants, get_product_variants),
     query(ListInventory, list_inventory),
 )

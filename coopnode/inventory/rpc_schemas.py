@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Literal
+from typing import Annotated, Literal
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import ListingPriceSchema
+from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 
@@ -27,6 +28,12 @@ class InventoryItem(Struct):
     """None if the listing has no stock record."""
     is_pending: bool
     """Whether a change is waiting to be published."""
+    is_published: bool
+    """False if the member has taken the listing out of the shop."""
+    category: str
+    """A path such as "Food > Flour", or empty."""
+    image: str
+    """The hash in hex or the URL of the first image, or empty."""
 
 
 class InventoryItemDetails(InventoryItem):
@@ -95,12 +102,75 @@ class GetInventoryItem(RpcRequest[InventoryItemDetails], tag="stock.show"):
 
 
 class ListInventory(RpcRequest[InventoryPage], tag="stock.list"):
-    """List the member's listings in SKU order."""
+    """List the member's listings."""
 
     limit: int = 1_000
     offset: int = 0
     text: str = ""
-    """Filters by SKU or title."""
+    """Each word must occur in the SKU, title, brand or barcode."""
+    is_published: bool | None = None
+    stock: str = ""
+    """One of in_stock, low (at the reorder point, or at 5 without one; includes sold out) and sold_out."""
+    category: str = ""
+    """A path such as "Food > Flour". Includes subcategories."""
+    sort: str = "sku"
+    """One of sku, title, price and stock. -title, -price and -stock are descending."""
+
+
+class ProductVariants(Struct):
+    """The listings of one product: a single one, or one for each variant."""
+
+    variants: list[InventoryItemDetails]
+
+
+class GetProductVariants(RpcRequest[ProductVariants], tag="stock.variants"):
+    """Get a listing and the other variants of the same product."""
+
+    sku: str
+
+
+class VariantInput(Struct):
+    """One listing of a product that is being saved."""
+
+    sku: str
+    listing: Json
+    quantity_milli: int | None = None
+    """None leaves the stock as it is."""
+    is_new: bool = False
+    """Fail if the SKU is in use, instead of replacing that listing."""
+
+
+class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):
+    """Save the listings of a product, all or none. An error about a SKU in use names the field `sku<index>`."""
+
+    variants: Annotated[list[VariantInput], Meta(min_length=1)]
+    removed_skus: tuple[str, ...] = ()
+    is_published: bool | None = None
+    """None leaves each listing as it is, and publishes new ones."""
+
+
+class ProductFailure(Struct):
+    """A product that a bulk action left unchanged, and why."""
+
+    sku: str
+    title: str
+    reason: Message
+
+
+class ProductsUpdated(PublishResult):
+    """The result of a bulk action."""
+
+    updated_skus: list[str]
+    failures: list[ProductFailure]
+
+
+class UpdateProducts(RpcRequest[ProductsUpdated], tag="stock.update"):
+    """Apply one action to several listings. Those for which it fails are reported, and the others are changed."""
+
+    skus: list[str]
+    action: Literal["publish", "unpublish", "delete", "set_stock", "set_price", "adjust_price", "set_category"]
+    value: str = ""
+    """The quantity, price, change in percent (such as -10) or category path, as a user would type it."""
 
 
 class LookUpBarcode(RpcRequest[BarcodeSuggestion], tag="stock.lookup"):

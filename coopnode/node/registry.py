@@ -19,8 +19,8 @@ from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members import operations as member_operations
 from coopnode.governance.procedure import operations as procedure_operations
+from coopnode.inventory import bulk_actions, reorder
 from coopnode.inventory import operations as inventory_operations
-from coopnode.inventory import reorder
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
@@ -76,6 +76,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *import_operations.OPERATIONS,
         *reimport_protection.OPERATIONS,
         *inventory_operations.OPERATIONS,
+        *bulk_actions.OPERATIONS,
         *reorder.OPERATIONS,
         *node_operations.OPERATIONS,
         *succession_operations.OPERATIONS,

@@ -23,6 +23,7 @@ from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
@@ -417,6 +418,7 @@ class NodeRuntime:
         if result.stream.member_id == self.context.member_id:
 
             def resume_publishing(tx: Transaction) -> tuple[None, PostCommit]:
+                own_records.rebuild_inventory_index(tx, self.context.member_id)
                 self.context.publisher.on_own_stream_synced(tx, self.context.membership)
                 return None, self.context.process_pending(tx)
 

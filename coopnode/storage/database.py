@@ -25,6 +25,7 @@ from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.storage.tables.feeds import FeedTable
 from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
+from coopnode.storage.tables.inventory import InventoryTable
 from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.orders import OrderTable
@@ -93,6 +94,7 @@ class Transaction:
     predecessors: PredecessorTable
     peers: PeerTable
     pending_edits: PendingEditTable
+    inventory: InventoryTable
     sessions: SessionTable
     shopping: ShoppingTable
     feeds: FeedTable
@@ -278,6 +280,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         PredecessorTable(connection),
         PeerTable(connection),
         PendingEditTable(connection),
+        InventoryTable(connection),
         SessionTable(connection),
         ShoppingTable(connection),
         FeedTable(connection),

@@ -250,6 +250,32 @@ CREATE TABLE shopping_preferences (
     preference TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
 
+-- This member's products, for searching and sorting. Derived from the catalog, pending_edits and unpublished_listings.
+CREATE TABLE inventory_index (
+    sku TEXT PRIMARY KEY,
+    has_listing INTEGER NOT NULL DEFAULT 0,
+    is_published INTEGER NOT NULL DEFAULT 0,
+    quantity_milli INTEGER NOT NULL DEFAULT -1,
+    currency TEXT NOT NULL DEFAULT '',
+    price_minor INTEGER NOT NULL DEFAULT -1,
+    category TEXT NOT NULL DEFAULT '',
+    variant_of TEXT NOT NULL DEFAULT '',
+    search_text TEXT NOT NULL DEFAULT '',
+    sort_title TEXT NOT NULL DEFAULT ''
+) STRICT, WITHOUT ROWID;
+CREATE INDEX inventory_by_title ON inventory_index (
+    sort_title, sku, has_listing, is_published, quantity_milli, category, search_text
+);
+CREATE INDEX inventory_by_quantity ON inventory_index (quantity_milli, sku, has_listing);
+CREATE INDEX inventory_by_category ON inventory_index (category);
+CREATE INDEX inventory_by_variant ON inventory_index (variant_of) WHERE variant_of <> '';
+
+-- Listings that the member has taken out of the catalog, or not put in yet.
+CREATE TABLE unpublished_listings (
+    key BLOB PRIMARY KEY,
+    value BLOB NOT NULL
+) STRICT;
+
 -- Reorder points per SKU.
 CREATE TABLE reorder_rules (
     sku TEXT PRIMARY KEY,
@@ -369,9 +395,16 @@ CREATE TABLE orders (
     payment_status TEXT NOT NULL DEFAULT '',
     payment_due_ms INTEGER,
     payment_reference TEXT NOT NULL DEFAULT '',
+    search_text TEXT NOT NULL DEFAULT '',
     PRIMARY KEY (thread, side)
 ) STRICT;
 CREATE INDEX orders_by_updated ON orders (side, updated_at_ms);
+-- Holds every column that order lists filter and sort by, so that a search reads only this index.
+CREATE INDEX orders_by_created ON orders (
+    side, created_at_ms, thread, status, currency, total_minor, payment_status, payment_due_ms, next_action, member_id,
+    search_text
+);
+CREATE INDEX orders_by_member ON orders (side, member_id);
 CREATE INDEX orders_by_cart ON orders (cart_id);
 CREATE INDEX orders_by_number ON orders (number);
 CREATE INDEX orders_by_payment_reference ON orders (payment_reference);

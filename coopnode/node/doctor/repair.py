@@ -18,7 +18,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import high_water_mark
+from coopnode.core import high_water_mark, own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.keystore import MemberKeys
@@ -196,6 +196,7 @@ def _reset_corrupt_catalogs(tx: Transaction, own_id: bytes) -> None:
         ]
         tx.pending_edits.add(valid_rows)
         delete_stream(tx, stream_state.stream)
+    own_records.rebuild_inventory_index(tx, own_id)
 
 
 def _never_timed_out() -> bool:

@@ -158,7 +158,7 @@ def export_transfers(tx: Transaction, context: NodeContext, request: ExportTrans
     rows = [find_order(tx, text, OrderSide.BUYER) for text in request.orders]
     if request.whole_cart:
         rows += [other for row in rows if row.cart_id for other in tx.orders.list_by_cart(row.cart_id)]
-    rows = rows or tx.orders.search(unpaid, tx.orders.count(unpaid), oldest_first=True)
+    rows = rows or tx.orders.search(unpaid, tx.orders.count(unpaid), sort="date")
     thread_ids = [row.thread_id for row in rows if row.side == OrderSide.BUYER]
     return transfers.build_transfer_file(MessageBox(tx, context), thread_ids, debtor, request.execution_date)
 

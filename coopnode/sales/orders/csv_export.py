@@ -47,7 +47,7 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
         tx, catalog, ListOrders(request.side, status=request.status, query=request.query), context.env.now_ms()
     )
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
-    order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), oldest_first=True)
+    order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), sort="date")
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
     if not request.offset:

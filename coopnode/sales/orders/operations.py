@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import Any
 
 import msgspec
 
 from coopnode.catalog import member_names
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -34,6 +37,7 @@ from coopnode.sales.orders.rpc_schemas import (
     CustomerErasure,
     EraseCustomerData,
     GetOrder,
+    GetSalesSummary,
     ListOrders,
     ListOutbox,
     MarkedRead,
@@ -42,12 +46,14 @@ from coopnode.sales.orders.rpc_schemas import (
     OrderView,
     OutboxRelay,
     OutboxView,
+    SalesSummary,
+    SalesTotal,
     SubmitOrderAction,
 )
 from coopnode.sales.payments import recording
 from coopnode.sales.payments import status as payment_status
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderFilter, OrderRow
+from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow
 
 _NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 MAX_ORDER_ROWS = 1_000
@@ -94,10 +100,13 @@ def list_orders(tx: Transaction, context: NodeContext, request: ListOrders) -> O
     """Return one page of sales or purchases."""
     catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
     order_filter = build_order_filter(tx, catalog, request, now_ms)
-    rows = tx.orders.search(order_filter, max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset))
+    if request.sort not in SORT_ORDERS:
+        raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
+    limit, offset = max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset)
+    rows = tx.orders.search(order_filter, limit, offset, sort=request.sort)
     unread = tx.notifications.get_unseen(request.side, [row.thread_id for row in rows])
     return OrderList(
-        tx.orders.count(order_filter),
+        len(rows) if not offset and len(rows) < limit else tx.orders.count(order_filter),
         {side.value: tx.orders.count(OrderFilter(side, needs_action=True)) for side in OrderSide},
         request.offset,
         [views.build_order_summary(row, catalog, unread.get(row.thread_id, ()), now_ms) for row in rows],
@@ -111,6 +120,9 @@ def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrd
     choices = [*STATUS_FILTERS, *PAYMENT_FILTERS]
     if request.status not in choices:
         raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(choices))
+    payment = request.payment or request.status
+    if request.payment and request.payment not in PAYMENT_FILTERS:
+        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(PAYMENT_FILTERS))
     text = request.query.strip()
     members = tuple(
         member_id
@@ -124,9 +136,29 @@ def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrd
         statuses,
         text,
         members[:MAX_MEMBER_MATCHES],
-        PAYMENT_FILTERS.get(request.status, ()),
-        now_ms if request.status == "overdue" else None,
+        PAYMENT_FILTERS.get(payment, ()),
+        now_ms if payment == "overdue" else None,
+        request.created_since_ms,
+        request.created_before_ms,
     )
+
+
+def get_sales_summary(tx: Transaction, _: NodeContext, request: GetSalesSummary) -> SalesSummary:
+    """Count the open orders, and sum the sales of each period by currency."""
+    sold = tuple(status.value for status in (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED))
+    counts: Counter[str] = Counter()
+    totals: Counter[str] = Counter()
+    periods = []
+    for before_ms, since_ms in pairwise([None, *request.since_ms]):  # each period extends the one before
+        added = OrderFilter(OrderSide.SELLER, statuses=sold, created_since_ms=since_ms, created_before_ms=before_ms)
+        for currency, (count, total_minor) in tx.orders.sum_totals(added).items():
+            counts[currency] += count
+            totals[currency] += total_minor
+        periods.append(
+            [SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
+        )
+    open_statuses = tuple(status.value for status in STATUS_FILTERS["open"])
+    return SalesSummary(tx.orders.count(OrderFilter(OrderSide.SELLER, statuses=open_statuses)), periods)
 
 
 def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> OrderView:
@@ -401,6 +433,7 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
 
 OPERATIONS = (
     query(ListOrders, list_orders),
+    query(GetSalesSummary, get_sales_summary),
     query(GetOrder, get_order),
     mutation(BuyItems, buy_items),
     mutation(SubmitOrderAction, submit_order_action),

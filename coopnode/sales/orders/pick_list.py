@@ -20,7 +20,7 @@ def get_pick_list(tx: Transaction, context: NodeContext, _: GetPickList) -> Pick
     """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
-    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, oldest_first=True)
+    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
     items: dict[str, PickListItem] = {}
     for row in rows:
         order = reduce_thread(mailbox.load_thread(row.thread_id))

@@ -267,6 +267,34 @@ class ListOrders(RpcRequest[OrderList], tag="order.list"):
     """Matches the order number, product titles, customer name or member name."""
     limit: int = 100
     offset: int = 0
+    payment: str = ""
+    """One of unpaid, partly_paid, overdue, paid and refund_due, to combine with `status`."""
+    created_since_ms: int | None = None
+    created_before_ms: int | None = None
+    sort: str = "priority"
+    """One of priority (needing action, then recently updated), date and total. -date and -total are descending."""
+
+
+class SalesTotal(Struct):
+    """The number of orders and their total, including tax and shipping, in one currency."""
+
+    order_count: int
+    total: PriceSchema
+
+
+class SalesSummary(Struct):
+    """Open orders and recent sales. Rejected and canceled orders do not count, and refunds are not deducted."""
+
+    open_count: int
+    periods: list[list[SalesTotal]]
+    """For each requested period, the sales in each currency that has any."""
+
+
+class GetSalesSummary(RpcRequest[SalesSummary], tag="order.summary"):
+    """Sum the sales of several periods that end now."""
+
+    since_ms: list[int]
+    """The start of each period, latest first."""
 
 
 class GetOrder(RpcRequest[OrderView], tag="order.show"):

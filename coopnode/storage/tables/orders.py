@@ -6,12 +6,14 @@ rebuilt.
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 _THREAD_HEX_LENGTH = 32
+_THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
 _FAR_FUTURE_MS = 2**60
 """Later than any reservation expiry."""
 GUEST_SIDE = "guest"
@@ -29,8 +31,16 @@ _UPDATABLE_COLUMNS = (
         "updated_at_ms",
     ),
     *("cart_id", "customer", "for_guest", "notified_count"),
-    *("payment_status", "payment_due_ms", "payment_reference"),
+    *("payment_status", "payment_due_ms", "payment_reference", "search_text"),
 )
+SORT_ORDERS = {
+    "priority": "next_action = '', updated_at_ms DESC, thread",
+    "date": "created_at_ms, thread",
+    "-date": "created_at_ms DESC, thread DESC",
+    "total": "currency, total_minor, thread",
+    "-total": "currency DESC, total_minor DESC, thread DESC",
+}
+"""`priority` starts with the orders that need action. `date` is stable for pagination."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +92,8 @@ class OrderFilter:
     payment_statuses: tuple[str, ...] = ()
     """Only orders with one of these payment statuses; empty means any."""
     due_before_ms: int | None = None
+    created_since_ms: int | None = None
+    created_before_ms: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +166,7 @@ class OrderTable:
                 order.for_guest,
                 order.notified_count,
             ),
-            *(order.payment_status, order.payment_due_ms, order.payment_reference),
+            *(order.payment_status, order.payment_due_ms, order.payment_reference, _build_search_text(order)),
         )
         # Update in place, so that a cart's orders keep their rowid order.
         assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
@@ -170,19 +182,22 @@ class OrderTable:
         return None if row is None else _parse_row(row)
 
     def search(
-        self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, oldest_first: bool = False
+        self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, sort: str = "priority"
     ) -> list[OrderRow]:
-        """Return matching orders: those that need action first, then the most recently updated.
-
-        With *oldest_first*, sort by creation time, which is stable for pagination.
-        """
-        order_by = "created_at_ms, thread" if oldest_first else "next_action = '', updated_at_ms DESC, thread"
+        """Return matching orders. *sort* is a key of `SORT_ORDERS`."""
         condition, values = _build_where(order_filter)
+        # Selecting only the row IDs first lets the search and the sort work on an index.
+        page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
         rows = self._db.execute(
-            f"SELECT * FROM orders WHERE {condition} ORDER BY {order_by} LIMIT ? OFFSET ?",
-            (*values, limit, offset),
+            f"SELECT * FROM orders WHERE rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", (*values, limit, offset)
         )
         return [_parse_row(row) for row in rows]
+
+    def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
+        """Return the number of matching orders and the sum of their totals in minor units, by currency."""
+        condition, values = _build_where(order_filter)
+        sql = f"SELECT currency, count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY currency"
+        return {currency: (int(count), int(total)) for currency, count, total in self._db.execute(sql, values)}
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""
@@ -195,7 +210,8 @@ class OrderTable:
 
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order."""
-        self._db.execute("UPDATE orders SET customer = '' WHERE thread = ?", (thread_id,))
+        for row in self._db.execute("SELECT * FROM orders WHERE thread = ?", (thread_id,)).fetchall():
+            self.save(replace(_parse_row(row), customer=""))
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, oldest first."""
@@ -240,10 +256,13 @@ class OrderTable:
 
     def find_by_reference(self, text: str) -> list[OrderRow]:
         """Return this member's orders that match an order number or a hexadecimal prefix of the order's ID."""
+        first, last = b"", b""
+        if _THREAD_PREFIX.fullmatch(text):
+            first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
         rows = self._db.execute(
-            "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR lower(hex(thread)) LIKE ? || '%')"
+            "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
             " ORDER BY updated_at_ms DESC LIMIT 10",
-            (text, text.lower() if text.isalnum() and len(text) <= _THREAD_HEX_LENGTH else "-"),
+            (text, first, last),
         )
         return [_parse_row(row) for row in rows]
 
@@ -388,8 +407,12 @@ class OrderTable:
 
 
 def _parse_row(row: Sequence[Any]) -> OrderRow:
-    order = OrderRow(*row)
+    order = OrderRow(*row[:-1])  # without the search text
     return replace(order, for_guest=bool(order.for_guest))  # SQLite stores booleans as integers.
+
+
+def _build_search_text(order: OrderRow) -> str:
+    return f"{order.number}\n{order.customer}\n{order.title}".casefold()
 
 
 def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
@@ -404,14 +427,18 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
     if order_filter.payment_statuses:
         conditions.append(f"payment_status IN ({', '.join('?' * len(order_filter.payment_statuses))})")
         values += order_filter.payment_statuses
-    if order_filter.due_before_ms is not None:
-        conditions.append("payment_due_ms < ?")
-        values.append(order_filter.due_before_ms)
+    for condition, time_ms in (
+        ("payment_due_ms < ?", order_filter.due_before_ms),
+        ("created_at_ms >= ?", order_filter.created_since_ms),
+        ("created_at_ms < ?", order_filter.created_before_ms),
+    ):
+        if time_ms is not None:
+            conditions.append(condition)
+            values.append(time_ms)
     if order_filter.text:
-        text_conditions = [f"instr(lower({name}), lower(?)) > 0" for name in ("number", "customer", "title")]
         member_condition = (
             f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
         )
-        conditions.append(f"({' OR '.join(text_conditions)}{member_condition})")
-        values += [order_filter.text] * len(text_conditions) + list(order_filter.members)
+        conditions.append(f"(instr(search_text, ?) > 0{member_condition})")
+        values += [order_filter.text.casefold(), *order_filter.members]
     return " AND ".join(conditions), values

@@ -9,6 +9,10 @@ import hashlib
 import sqlite3
 from bisect import bisect_left
 from collections.abc import Container, Iterable, Iterator
+from itertools import islice
+
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.storage.tables.inventory import InventoryTable
 
 PendingEditRow = tuple[str, bytes, bytes | None]
 """(collection, key, value); a value of None deletes the record."""
@@ -21,6 +25,7 @@ class PendingEditTable:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
+        self._inventory = InventoryTable(connection)
 
     def begin_draft(self) -> None:
         """Start collecting the catalog records of a new import, discarding any left by an interrupted one."""
@@ -54,20 +59,31 @@ class PendingEditTable:
     def commit_draft(self) -> int:
         """Queue the records of a finished import for publication, and return the total number of pending edits."""
         # Inserting in primary key order appends instead of scattering, which is four times faster for a million rows.
-        self._db.execute(
-            "INSERT OR REPLACE INTO pending_edits"
-            " SELECT collection, key_hash, key, value FROM draft_edits ORDER BY collection, key_hash, rowid"
+        self.add_hashed(
+            self._db.execute(
+                "SELECT /* many */ collection, key_hash, key, value FROM draft_edits"
+                " ORDER BY collection, key_hash, rowid"
+            )
         )
         self._db.execute("DELETE FROM draft_edits")
         return self.count()
 
     def add(self, rows: Iterable[PendingEditRow]) -> None:
         """Queue catalog edits for publication, replacing earlier edits of the same records."""
-        self._db.executemany("INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
+        self.add_hashed(map(_add_key_hash, rows))
 
     def add_hashed(self, rows: Iterable[tuple[str, bytes, bytes, bytes | None]]) -> None:
-        """Queue catalog edits for publication, given as (collection, key hash, key, value) rows."""
-        self._db.executemany("INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)", rows)
+        """Queue catalog edits for publication, given as (collection, key hash, key, value) rows.
+
+        Also updates the inventory index. A listing that the member has unpublished is updated there and not queued.
+        """
+        remaining = iter(rows)
+        while batch := list(islice(remaining, BATCH_ROWS)):
+            withheld = self._inventory.apply_edits([(collection, key, value) for collection, _, key, value in batch])
+            self._db.executemany(
+                "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)",
+                (row for row in batch if row[0] != LISTING or row[2] not in withheld),
+            )
 
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""

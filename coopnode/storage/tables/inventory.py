@@ -1,0 +1,214 @@
+"""The member's own products: an index for searching and sorting them, and the listings that are unpublished.
+
+The catalog stores records by key hash, so it cannot answer such queries. The index follows every edit as it is queued
+(see `PendingEditTable`), and is rebuilt when the catalog is recovered from peers.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.errors import ProtocolError
+
+CATEGORY_SEPARATOR = " > "
+DEFAULT_REORDER_POINT_MILLI = 5_000
+"""Stock is low at this quantity, unless the product has a reorder rule."""
+SORT_ORDERS = {
+    "sku": "sku",
+    "title": "sort_title, sku",
+    "-title": "sort_title DESC, sku DESC",
+    "price": "currency, price_minor, sku",
+    "-price": "currency DESC, price_minor DESC, sku DESC",
+    "stock": "quantity_milli, sku",
+    "-stock": "quantity_milli DESC, sku DESC",
+}
+STOCK_CONDITIONS = {
+    "in_stock": "quantity_milli > 0",
+    "low": (
+        f"(quantity_milli BETWEEN 0 AND {DEFAULT_REORDER_POINT_MILLI} AND sku NOT IN (SELECT sku FROM reorder_rules)"
+        " OR sku IN (SELECT sku FROM reorder_rules JOIN inventory_index AS item USING (sku)"
+        " WHERE item.quantity_milli BETWEEN 0 AND reorder_point_milli))"
+    ),
+    "sold_out": "quantity_milli = 0",
+}
+"""Low stock includes what is sold out."""
+_UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
+"""Stand-ins for a product without stock information, and for one that is in stock without a quantity."""
+_NO_LISTING = (0, 0, "", "", "", "", "", -1)
+_SAVE_LISTING = (
+    "INSERT INTO inventory_index (sku, has_listing, is_published, sort_title, search_text, category, variant_of,"
+    " currency, price_minor) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (sku) DO UPDATE SET"
+    " has_listing = excluded.has_listing, is_published = excluded.is_published, sort_title = excluded.sort_title,"
+    " search_text = excluded.search_text, category = excluded.category, variant_of = excluded.variant_of,"
+    " currency = excluded.currency, price_minor = excluded.price_minor"
+)
+_SAVE_STOCK = (
+    "INSERT INTO inventory_index (sku, quantity_milli) VALUES (?, ?)"
+    " ON CONFLICT (sku) DO UPDATE SET quantity_milli = excluded.quantity_milli"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class InventoryFilter:
+    """Criteria for listing products. Empty values match everything."""
+
+    text: str = ""
+    """Each word must occur in the SKU, title, brand or barcode."""
+    is_published: bool | None = None
+    stock: str = ""
+    """A key of `STOCK_CONDITIONS`. Only the default location counts."""
+    category: str = ""
+    """A category path, which includes its subcategories."""
+
+
+class InventoryTable:
+    """Access to the `inventory_index` and `unpublished_listings` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    # Queries
+
+    def search(self, inventory_filter: InventoryFilter, sort: str, limit: int, offset: int = 0) -> list[str]:
+        """Return the SKUs of matching products. *sort* is a key of `SORT_ORDERS`."""
+        condition, values = _build_where(inventory_filter)
+        sql = f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
+        return [row[0] for row in self._db.execute(sql, (*values, limit, offset))]
+
+    def count(self, inventory_filter: InventoryFilter) -> int:
+        """Return the number of matching products."""
+        condition, values = _build_where(inventory_filter)
+        return int(self._db.execute(f"SELECT count(*) FROM inventory_index WHERE {condition}", values).fetchone()[0])
+
+    def list_categories(self, limit: int) -> list[str]:
+        """Return the category paths in use, sorted."""
+        sql = "SELECT DISTINCT category FROM inventory_index WHERE category > '' ORDER BY category LIMIT ?"
+        return [row[0] for row in self._db.execute(sql, (limit,))]
+
+    def list_variants(self, variant_of: str) -> list[str]:
+        """Return the SKUs of the listings that are variants of one product, by title."""
+        sql = "SELECT sku FROM inventory_index WHERE variant_of = ? AND variant_of <> '' ORDER BY sort_title, sku"
+        return [row[0] for row in self._db.execute(sql, (variant_of,))]
+
+    # Unpublished listings
+
+    def get_unpublished(self, key: bytes) -> bytes | None:
+        """Return the encoded listing with this record key if it is unpublished, or else None."""
+        row = self._db.execute("SELECT value FROM unpublished_listings WHERE key = ?", (key,)).fetchone()
+        return None if row is None else bytes(row[0])
+
+    def iter_unpublished(self) -> Iterator[tuple[bytes, bytes]]:
+        """Yield (key, value) of all unpublished listings."""
+        yield from self._db.execute("SELECT key, value FROM unpublished_listings").fetchall()
+
+    def save_unpublished(self, key: bytes, value: bytes) -> None:
+        """Keep a listing on this node only. The caller removes it from the catalog."""
+        self._db.execute("INSERT OR REPLACE INTO unpublished_listings VALUES (?, ?)", (key, value))
+        self._db.execute(_SAVE_LISTING, _to_listing_row(key, value, is_published=False))
+
+    def delete_unpublished(self, key: bytes) -> None:
+        """Delete an unpublished listing. The caller then queues the listing's publication or deletion."""
+        self._db.execute("DELETE FROM unpublished_listings WHERE key = ?", (key,))
+
+    # Maintenance
+
+    def apply_edits(self, edits: list[tuple[str, bytes, bytes | None]]) -> set[bytes]:
+        """Index (collection, key, value) edits of the catalog, and return the keys of listings that must stay out.
+
+        An unpublished listing takes new values, so that an import or a feed updates it without publishing it.
+        """
+        listings = {key: value for collection, key, value in edits if collection == LISTING}
+        unpublished = self._find_unpublished(listings)
+        withheld = set()
+        for key in unpublished:
+            if (value := listings.pop(key)) is not None:
+                self.save_unpublished(key, value)
+                withheld.add(key)
+        stock = {key: value for collection, key, value in edits if collection == STOCK}
+        self._index(sorted(listings.items()), sorted(stock.items()))
+        return withheld
+
+    def rebuild(
+        self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
+    ) -> None:
+        """Replace the index with the given (key, value) records. Of two with the same key, the later one counts."""
+        self._db.execute("DELETE FROM inventory_index")
+        self._index(listings, stock)
+        for key, value in self.iter_unpublished():
+            sql = "SELECT 1 FROM inventory_index WHERE sku = ? AND has_listing = 1"
+            if self._db.execute(sql, (key.decode(),)).fetchone():
+                self.delete_unpublished(key)  # it was published after the backup that this node was restored from
+            else:
+                self.save_unpublished(key, value)
+
+    def _find_unpublished(self, listings: dict[bytes, bytes | None]) -> list[bytes]:
+        if not listings or self._db.execute("SELECT 1 FROM unpublished_listings LIMIT 1").fetchone() is None:
+            return []
+        return [key for key in listings if self.get_unpublished(key) is not None]
+
+    def _index(
+        self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
+    ) -> None:
+        for sql, rows in (
+            (_SAVE_LISTING, [_to_listing_row(key, value, is_published=True) for key, value in listings]),
+            (_SAVE_STOCK, [_to_stock_row(key, value) for key, value in stock if key.endswith(b"\0")]),
+        ):
+            if rows:
+                self._db.executemany(sql, {row[0]: row for row in rows}.values())
+                self._db.execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
+
+
+def _decode(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
+    try:
+        return None if value is None else records.decode_record(collection, key, value)
+    except ProtocolError:
+        return None  # an invalid record counts as absent
+
+
+def _to_sku(key: bytes) -> str:
+    return key.decode(errors="replace").replace("\0", "")
+
+
+def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> tuple[Any, ...]:
+    sku, listing = _to_sku(key), _decode(LISTING, key, value)
+    if listing is None:
+        return sku, *_NO_LISTING
+    return (
+        sku,
+        1,
+        int(is_published),
+        listing["title"].casefold(),
+        " ".join((sku, listing["title"], listing.get("brand", ""), listing.get("gtin", ""))).casefold(),
+        CATEGORY_SEPARATOR.join(listing.get("category", ())),
+        listing.get("variant_of", ""),
+        listing.get("currency", ""),
+        listing.get("price_minor", -1),
+    )
+
+
+def _to_stock_row(key: bytes, value: bytes | None) -> tuple[str, int]:
+    stock = _decode(STOCK, key, value) or {}
+    uncounted_milli = {True: _UNCOUNTED_MILLI, False: 0, None: _UNKNOWN_MILLI}[stock.get("available")]
+    return _to_sku(key), stock.get("quantity_milli", uncounted_milli)
+
+
+def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
+    conditions = ["has_listing = 1"]
+    values: list[Any] = []
+    if inventory_filter.is_published is not None:
+        conditions.append("is_published = ?")
+        values.append(int(inventory_filter.is_published))
+    if inventory_filter.stock:
+        conditions.append(STOCK_CONDITIONS[inventory_filter.stock])
+    if category := inventory_filter.category:
+        conditions.append("(category = ? OR instr(category, ?) = 1)")
+        values += [category, category + CATEGORY_SEPARATOR]
+    for word in inventory_filter.text.casefold().split():
+        conditions.append("instr(search_text, ?) > 0")
+        values.append(word)
+    return " AND ".join(conditions), values
