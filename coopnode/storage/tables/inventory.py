@@ -104,7 +104,7 @@ class InventoryTable:
 
     def iter_unpublished(self) -> Iterator[tuple[bytes, bytes]]:
         """Yield (key, value) of all unpublished listings."""
-        yield from self._db.execute("SELECT key, value FROM unpublished_listings").fetchall()
+        yield from self._db.execute("SELECT key, value FROM unpublished_listings ORDER BY key").fetchall()
 
     def save_unpublished(self, key: bytes, value: bytes) -> None:
         """Keep a listing on this node only. The caller removes it from the catalog."""
@@ -141,7 +141,7 @@ class InventoryTable:
         self._index(listings, stock)
         for key, value in self.iter_unpublished():
             sql = "SELECT 1 FROM inventory_index WHERE sku = ? AND has_listing = 1"
-            if self._db.execute(sql, (key.decode(),)).fetchone():
+            if self._db.execute(sql, (_to_sku(key),)).fetchone():
                 self.delete_unpublished(key)  # it was published after the backup that this node was restored from
             else:
                 self.save_unpublished(key, value)

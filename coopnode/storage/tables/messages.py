@@ -184,7 +184,8 @@ class MessageTable:
     def list_due_timers(self, now_ms: int, limit: int) -> list[tuple[bytes, str]]:
         """Return (thread ID, kind) for the timers that have run out, oldest first."""
         return self._db.execute(
-            "SELECT thread, kind FROM thread_timers WHERE at_ms <= ? ORDER BY at_ms, thread LIMIT ?", (now_ms, limit)
+            "SELECT thread, kind FROM thread_timers WHERE at_ms <= ? ORDER BY at_ms, thread, kind LIMIT ?",
+            (now_ms, limit),
         ).fetchall()
 
     def is_thread_deleted(self, thread_id: bytes) -> bool:

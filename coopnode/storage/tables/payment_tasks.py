@@ -46,7 +46,9 @@ class PaymentTaskTable:
 
     def get_next(self) -> PaymentTask | None:
         """Return the task that is due first, or None if there are none."""
-        row = self._db.execute("SELECT * FROM payment_tasks ORDER BY next_check_ms, changed_ms LIMIT 1").fetchone()
+        row = self._db.execute(
+            "SELECT * FROM payment_tasks ORDER BY next_check_ms, changed_ms, thread LIMIT 1"
+        ).fetchone()
         return None if row is None else PaymentTask(*row)
 
     def list_failing(self) -> list[PaymentTask]:

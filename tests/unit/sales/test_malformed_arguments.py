@@ -96,6 +96,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "order.erase": {"order": ""},
     "order.list": {"side": "seller", "needs_action": False, "status": "all", "query": "a", "limit": 5, "offset": 0},
     "order.document": {"order": "", "kind": "invoice", "number": "", "side": ""},
+    "order.summary": {"since_ms": [2, 1]},
     "order.pick_list": {},
     "invoice.check": {"order": ""},
     "invoice.issue": {"order": "", "data": {}, "billing": {"address": {"city": "x"}, "vat_id": ""}, "taxes": []},

@@ -21,6 +21,7 @@ import pytest
 from coopnode.common.i18n import Message
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Database, StorageError, Transaction, database, open_database
+from coopnode.storage.tables import inventory, orders
 from coopnode.storage.tables.messages import MAX_INT64
 from tests.support import postgres
 
@@ -48,6 +49,7 @@ ROW_ID_METHODS = {"messages.add", "messages.list_after", "messages.get_last_seq"
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
 FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
 """Fixed values for parameters that take row IDs or a fixed number of items."""
+SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventory.SORT_ORDERS}
 
 
 def list_table_methods() -> dict[str, Callable[..., Any]]:
@@ -125,6 +127,8 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
         hints = typing.get_type_hints(all_methods[name])
         hints.pop("return", None)
         arguments = {item: FIXED_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
+        if name in SORT_ORDERS:
+            arguments["sort"] = rng.choice(list(SORT_ORDERS[name]))
         sqlite_result, postgres_result = (call_method(store, name, arguments) for store in stores)
         assert sqlite_result == postgres_result, (name, arguments)
         successes[name] += not isinstance(sqlite_result, type)
