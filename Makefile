@@ -79,7 +79,8 @@ test-all: venv ## the tests that `make test` leaves out, including protocol cove
 
 .PHONY: test-realtime
 test-realtime: venv ## the slow tests that use real timers, sockets or processes
-	$(PYTEST) $(PARALLEL) -m 'slow and not batch and not long' $(PROTOCOL_TESTS:%=--ignore=%) $(ARGS)
+	$(PYTEST) $(PARALLEL) -m 'slow and not batch and not long' $(PROTOCOL_TESTS:%=--ignore=%) \
+		-o cache_dir=.pytest_cache/realtime $(ARGS)
 
 .PHONY: test-batch
 test-batch: venv ## the slow tests that only compute
