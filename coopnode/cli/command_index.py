@@ -84,6 +84,7 @@ TOPICS = {
         "simulate": CommandEntry("simulate:simulate", "Simulate a co-op in virtual time using the real protocol."),
     },
     "Administration": {
+        "config": CommandEntry("config:config_group", "Show and change this node's settings."),
         "doctor": CommandEntry("doctor:doctor", "Check this node for problems and suggest fixes."),
         "https": CommandEntry("https:https", "Serve HTTPS with a free certificate that renews itself."),
         "service": CommandEntry("service:service", "Run this node as a systemd service."),

@@ -8,19 +8,27 @@ from __future__ import annotations
 import os
 import re
 import tomllib
-from dataclasses import asdict, dataclass, field, fields, replace
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, replace
 from difflib import get_close_matches
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from coopnode.common.data_dir import write_durably
+from coopnode.common.data_dir import serialize_writes, write_durably
 from coopnode.common.errors import NodeError
-from coopnode.common.https_config import HTTPS_OFF, validate_https
-from coopnode.common.i18n import LANGUAGES
+from coopnode.common.https_config import HTTPS_AUTO, HTTPS_OFF, validate_https
+from coopnode.common.i18n import LANGUAGES, Message
 from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
+from coopnode.common.setting_definitions import (
+    SettingEditor,
+    SettingSection,
+    SettingValue,
+    define_setting,
+    get_definitions,
+)
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -40,121 +48,324 @@ _SMART_QUOTES = ("\u201c", "\u201d", "\u201e", "\u2018", "\u2019", "\u00ab")
 LIST_SEPARATOR = ";"
 """Separates list items in environment variables. Names and regions may contain commas."""
 
-_INTEGER_RANGES = {
-    "port": (0, 65535),
-    "http_port": (1, 65535),
-    "https_port": (1, 65535),
-    "workers": (0, MAX_WORKERS),
-    **dict.fromkeys(("max_circuit_members", "max_circuits", "max_circuit_mb_per_month"), (1, 1_000_000_000)),
-    "requests_per_minute": (0, MAX_REQUESTS_PER_MINUTE),
-    "guest_checkouts_per_hour": (0, MAX_GUEST_CHECKOUTS_PER_HOUR),
-    "guest_retention_days": (1, MAX_GUEST_RETENTION_DAYS),
-}
-"""The minimum and maximum of each bounded setting."""
-_PORT_MAPPING = ("on", "off", "ask")
-_CHOICES = {"port_mapping": _PORT_MAPPING, "language": LANGUAGES, "log_format": LOG_FORMATS, "log_level": LOG_LEVELS}
-SECRET_SETTINGS = frozenset({"smtp_password", "database_url"})
-"""Settings whose values never appear in messages."""
+MAX_PORT = 65_535
+MIN_BACKUP_PASSPHRASE_LENGTH = 12
+_MAX_COUNT = 1_000_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class NodeConfig:
-    """All node settings. A test checks that each one is documented."""
+    """All node settings. These definitions also generate `coopnode config`, the admin pages and the reference."""
 
-    name: str = "A member"
-    """Public name of the business."""
-    host: str = "127.0.0.1"
-    """Address to listen on."""
-    port: int = 8420
-    """Port to listen on; 0 picks a free one."""
-    public_url: str = ""
-    """Public URL of this node, if it differs from host and port, for example behind a proxy."""
-    port_mapping: str = "ask"
-    """Whether to have the router open a port for other members: "on", "off", or "ask" (off until answered)."""
-    discovery: bool = True
-    """Discover other members on the local network (zeroconf)."""
-    circuit_relay: bool = True
-    """While this node is reachable, forward encrypted connections to members behind NAT."""
-    max_circuit_members: int = 32
-    """Number of members for which this node acts as a circuit relay."""
-    max_circuits: int = 256
-    """Number of connections that the circuit relay forwards at the same time."""
-    max_circuit_mb_per_month: int = 50_000
-    """Traffic that the circuit relay forwards per calendar month (UTC)."""
-    currency: str = "EUR"
-    """Currency for prices that do not specify one."""
-    replica: str = "full"
-    """How much of other members' catalogs to store: "full", "scoped" (see below) or "light" (none)."""
-    replica_members: tuple[str, ...] = ()
-    """Replicate these members, given by name or member ID prefix."""
-    replica_regions: tuple[str, ...] = ()
-    """Replicate members in these countries or around these coordinates."""
-    replica_collections: tuple[str, ...] = ()
-    """Replicate only these collections (record types, such as "listing")."""
-    replica_max_records: int = 0
-    """Skip catalogs with more records than this; 0 for no limit."""
-    webhook_url: str = ""
-    """Webhook for notifications about open polls and orders."""
-    email: str = ""
-    """The operator's email address, also used as the sender of emails to buyers."""
-    smtp_server: str = ""
-    """SMTP server, as host or host:port."""
-    smtp_user: str = ""
-    """SMTP user name."""
-    smtp_password: str = field(default="", repr=False)
-    """SMTP password. Never logged or displayed."""
-    language: str = "en"
-    """Language of notifications to the operator."""
-    routing_server_url: str = ""
-    """URL of an OSRM-compatible routing server for trip planning."""
-    database_url: str = field(default="", repr=False)
-    """PostgreSQL URL ("postgresql://..."). If empty, SQLite in the data directory is used."""
-    workers: int = 0
-    """Number of additional worker processes that serve buyers."""
-    images: bool = True
-    """Fetch and display product images."""
-    max_images_mb: int = 256
-    """Disk quota for other members' images; 0 disables the cache."""
-    max_own_images_mb: int = 0
-    """Disk quota for this member's images; 0 for no limit."""
-    requests_per_minute: int = 3_000
-    """Rate limit per client; 0 for no limit."""
-    trusted_proxies: tuple[str, ...] = ()
-    """Addresses or networks of remote proxies whose forwarding headers are trusted."""
-    auto_accept_orders: bool = True
-    """Accept orders automatically when all items are in stock."""
-    guest_checkouts_per_hour: int = 60
-    """Maximum guest checkouts per hour, and separately goal rooms opened by guests; 0 disables both."""
-    guest_retention_days: int = 30
-    """Days after completion until a guest's order or goal room is deleted."""
-    max_listings: int = 0
-    """Maximum number of this member's listings; 0 for the co-op's limit."""
-    max_disk_mb: int = 0
-    """Disk usage at which the node stops accepting data; 0 for no limit."""
+    name: str = define_setting(
+        "A member",
+        SettingSection.GENERAL,
+        Message("Site name"),
+        Message("Public name of the business."),
+        editor=SettingEditor.TENANT,
+    )
+    currency: str = define_setting(
+        "EUR",
+        SettingSection.GENERAL,
+        Message("Currency"),
+        Message("Currency for prices that do not specify one."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
+    language: str = define_setting(
+        "en",
+        SettingSection.GENERAL,
+        Message("Language"),
+        Message("Language of notifications to the operator."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        choices=tuple(LANGUAGES),
+    )
+    auto_accept_orders: bool = define_setting(
+        True,
+        SettingSection.GENERAL,
+        Message("Accept orders automatically"),
+        Message("Applies when all items are in stock."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
+    guest_checkouts_per_hour: int = define_setting(
+        60,
+        SettingSection.GENERAL,
+        Message("Guest checkouts per hour"),
+        Message("Also limits goal rooms opened by guests; 0 disables both."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        bounds=(0, MAX_GUEST_CHECKOUTS_PER_HOUR),
+    )
+    guest_retention_days: int = define_setting(
+        30,
+        SettingSection.GENERAL,
+        Message("Days to keep guest data"),
+        Message("Counted from the completion of a guest's order or goal room."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        bounds=(1, MAX_GUEST_RETENTION_DAYS),
+    )
+    images: bool = define_setting(
+        True, SettingSection.GENERAL, Message("Show product images"), editor=SettingEditor.TENANT
+    )
 
-    https: str = HTTPS_OFF
-    """Set to "auto" to serve HTTPS at `public_url` with a certificate obtained by ACME; otherwise "off"."""
-    https_host: str = ""
-    """Address on which `http_port` and `https_port` listen; empty for all IPv4 and IPv6 addresses."""
-    http_port: int = 80
-    """With automatic HTTPS, the port that answers ACME challenges and redirects browsers."""
-    https_port: int = 443
-    """With automatic HTTPS, the port that serves it."""
-    acme_directory_url: str = "https://acme-v02.api.letsencrypt.org/directory"
-    """ACME directory of the certificate authority."""
-    acme_accepted_terms: str = ""
-    """URL of the authority's terms of service that you have accepted. Written by `coopnode https enable`."""
+    email: str = define_setting(
+        "",
+        SettingSection.EMAIL,
+        Message("Email address"),
+        Message("Receives your notifications and is the sender of emails to buyers."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
+    smtp_server: str = define_setting(
+        "",
+        SettingSection.EMAIL,
+        Message("SMTP server"),
+        Message("As host or host:port. The default port is 587."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
+    smtp_user: str = define_setting(
+        "", SettingSection.EMAIL, Message("SMTP user name"), editor=SettingEditor.TENANT, is_live=True
+    )
+    smtp_password: str = define_setting(
+        "", SettingSection.EMAIL, Message("SMTP password"), editor=SettingEditor.TENANT, is_live=True, is_secret=True
+    )
+    webhook_url: str = define_setting(
+        "",
+        SettingSection.EMAIL,
+        Message("Webhook URL"),
+        Message("Webhook for notifications about open polls and orders."),
+        editor=SettingEditor.TERMINAL,
+        is_live=True,
+    )
 
-    tenant_url_pattern: str = ""
-    """Wildcard URL for hosted sellers, such as "https://*.shops.example". If empty, they are served under /at/."""
-    hosted_by: str = ""
-    """URL of the node that hosts this one, if it cannot be derived from `public_url`."""
-    metrics_allowed_networks: tuple[str, ...] = ()
-    """Addresses or networks, besides localhost, that may read the metrics."""
-    log_format: str = "text"
-    """Log format: "text" or "json"."""
-    log_level: str = "info"
-    """Minimum log level: "debug", "info", "warning" or "error"."""
+    public_url: str = define_setting(
+        "",
+        SettingSection.ADDRESS,
+        Message("Public address"),
+        Message("The URL at which buyers and members reach this node, such as https://shop.example."),
+        can_lock_out=True,
+    )
+    host: str = define_setting(
+        "127.0.0.1",
+        SettingSection.ADDRESS,
+        Message("Listen address"),
+        Message("127.0.0.1 serves only this computer; 0.0.0.0 serves every network."),
+        can_lock_out=True,
+    )
+    port: int = define_setting(
+        8420,
+        SettingSection.ADDRESS,
+        Message("Port"),
+        Message("0 picks a free one."),
+        can_lock_out=True,
+        bounds=(0, MAX_PORT),
+    )
+    port_mapping: str = define_setting(
+        "ask",
+        SettingSection.ADDRESS,
+        Message("Open a port on the router"),
+        Message('Lets other members connect directly. "ask" is off until you answer.'),
+        choices=("on", "off", "ask"),
+    )
+    https: str = define_setting(
+        HTTPS_OFF,
+        SettingSection.ADDRESS,
+        Message("HTTPS"),
+        Message('"auto" obtains and renews a certificate for the public address.'),
+        can_lock_out=True,
+        choices=(HTTPS_OFF, HTTPS_AUTO),
+    )
+
+    backup_passphrase: str = define_setting(
+        "",
+        SettingSection.BACKUPS,
+        Message("Backup passphrase"),
+        Message("Encrypts scheduled backups, which start once it is set. Write it down: you need it to restore."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        is_secret=True,
+    )
+    backup_interval_hours: int = define_setting(
+        24,
+        SettingSection.BACKUPS,
+        Message("Hours between backups"),
+        Message("0 turns scheduled backups off."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        bounds=(0, 24 * 366),
+    )
+    backup_keep: int = define_setting(
+        7,
+        SettingSection.BACKUPS,
+        Message("Backups to keep"),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        bounds=(1, 1_000),
+    )
+    backup_directory: str = define_setting(
+        "",
+        SettingSection.BACKUPS,
+        Message("Backup directory"),
+        Message("An absolute path, ideally on another disk. If empty, backups stay in the data directory."),
+        editor=SettingEditor.TERMINAL,
+        is_live=True,
+    )
+
+    discovery: bool = define_setting(True, SettingSection.NETWORK, Message("Discover members on the local network"))
+    circuit_relay: bool = define_setting(
+        True,
+        SettingSection.NETWORK,
+        Message("Relay for other members"),
+        Message("While this node is reachable, forward encrypted connections to members behind NAT."),
+    )
+    max_circuit_members: int = define_setting(
+        32, SettingSection.NETWORK, Message("Members to relay for"), is_live=True, bounds=(1, _MAX_COUNT)
+    )
+    max_circuits: int = define_setting(
+        256, SettingSection.NETWORK, Message("Simultaneous relayed connections"), is_live=True, bounds=(1, _MAX_COUNT)
+    )
+    max_circuit_mb_per_month: int = define_setting(
+        50_000, SettingSection.NETWORK, Message("Relayed traffic per month (MB)"), is_live=True, bounds=(1, _MAX_COUNT)
+    )
+    requests_per_minute: int = define_setting(
+        3_000,
+        SettingSection.NETWORK,
+        Message("Requests per minute and client"),
+        Message("0 for no limit."),
+        can_lock_out=True,
+        bounds=(0, MAX_REQUESTS_PER_MINUTE),
+    )
+    trusted_proxies: tuple[str, ...] = define_setting(
+        (),
+        SettingSection.NETWORK,
+        Message("Trusted proxies"),
+        Message("Addresses or networks of remote proxies whose forwarding headers are trusted."),
+        can_lock_out=True,
+    )
+    https_host: str = define_setting(
+        "",
+        SettingSection.NETWORK,
+        Message("Listen address for automatic HTTPS"),
+        Message("Empty for all IPv4 and IPv6 addresses."),
+        can_lock_out=True,
+    )
+    http_port: int = define_setting(
+        80,
+        SettingSection.NETWORK,
+        Message("HTTP port"),
+        Message("With automatic HTTPS, answers ACME challenges and redirects browsers."),
+        can_lock_out=True,
+        bounds=(1, MAX_PORT),
+    )
+    https_port: int = define_setting(
+        443, SettingSection.NETWORK, Message("HTTPS port"), can_lock_out=True, bounds=(1, MAX_PORT)
+    )
+    acme_directory_url: str = define_setting(
+        "https://acme-v02.api.letsencrypt.org/directory",
+        SettingSection.NETWORK,
+        Message("ACME directory of the certificate authority"),
+        editor=SettingEditor.TERMINAL,
+    )
+    acme_accepted_terms: str = define_setting(
+        "",
+        SettingSection.NETWORK,
+        Message("Accepted terms of the certificate authority"),
+        editor=SettingEditor.TERMINAL,
+    )
+    tenant_url_pattern: str = define_setting(
+        "",
+        SettingSection.NETWORK,
+        Message("Address of hosted sellers"),
+        Message("Such as https://*.shops.example. If empty, they are served under /at/."),
+        can_lock_out=True,
+    )
+    hosted_by: str = define_setting(
+        "",
+        SettingSection.NETWORK,
+        Message("Hosting node"),
+        Message("URL of the node that hosts this one, if it cannot be derived from the public address."),
+        editor=SettingEditor.TERMINAL,
+    )
+
+    replica: str = define_setting(
+        "full",
+        SettingSection.STORAGE,
+        Message("Other members' catalogs"),
+        Message('Store all ("full"), those selected below ("scoped") or none ("light").'),
+        choices=tuple(map(str, ReplicaMode)),
+    )
+    replica_members: tuple[str, ...] = define_setting(
+        (), SettingSection.STORAGE, Message("Members to replicate"), Message("By name or member ID prefix.")
+    )
+    replica_regions: tuple[str, ...] = define_setting(
+        (),
+        SettingSection.STORAGE,
+        Message("Regions to replicate"),
+        Message("Members in these countries or around these coordinates."),
+    )
+    replica_collections: tuple[str, ...] = define_setting(
+        (), SettingSection.STORAGE, Message("Collections to replicate"), Message('Record types, such as "listing".')
+    )
+    replica_max_records: int = define_setting(
+        0, SettingSection.STORAGE, Message("Largest catalog to replicate (records)"), Message("0 for no limit.")
+    )
+    max_listings: int = define_setting(
+        0,
+        SettingSection.STORAGE,
+        Message("Maximum number of your products"),
+        Message("0 for the co-op's limit."),
+        is_live=True,
+    )
+    max_disk_mb: int = define_setting(
+        0,
+        SettingSection.STORAGE,
+        Message("Disk quota (MB)"),
+        Message("Usage at which the node stops accepting data; 0 for no limit."),
+    )
+    max_images_mb: int = define_setting(
+        256,
+        SettingSection.STORAGE,
+        Message("Disk quota for other members' images (MB)"),
+        Message("0 disables the cache."),
+    )
+    max_own_images_mb: int = define_setting(
+        0, SettingSection.STORAGE, Message("Disk quota for your images (MB)"), Message("0 for no limit.")
+    )
+    database_url: str = define_setting(
+        "",
+        SettingSection.STORAGE,
+        Message("PostgreSQL URL"),
+        Message("If empty, SQLite in the data directory is used."),
+        editor=SettingEditor.TERMINAL,
+        is_secret=True,
+    )
+
+    workers: int = define_setting(
+        0,
+        SettingSection.SYSTEM,
+        Message("Worker processes"),
+        Message("Additional processes that serve buyers."),
+        bounds=(0, MAX_WORKERS),
+    )
+    routing_server_url: str = define_setting(
+        "",
+        SettingSection.SYSTEM,
+        Message("Routing server"),
+        Message("URL of an OSRM-compatible server for trip planning."),
+    )
+    metrics_allowed_networks: tuple[str, ...] = define_setting(
+        (),
+        SettingSection.SYSTEM,
+        Message("Networks that may read the metrics"),
+        Message("Addresses or networks besides localhost."),
+        is_live=True,
+    )
+    log_format: str = define_setting("text", SettingSection.SYSTEM, Message("Log format"), choices=LOG_FORMATS)
+    log_level: str = define_setting("info", SettingSection.SYSTEM, Message("Log level"), choices=LOG_LEVELS)
 
     @property
     def uses_port_mapping(self) -> bool:
@@ -178,24 +389,33 @@ class NodeConfig:
         return f"{parts.scheme}://{parts.netloc}" if parts.path.strip("/") else ""
 
 
-def load_config(path: Path) -> NodeConfig:
-    """Load and validate the settings. Raises NodeError naming the invalid setting."""
-    config = _merge_sources(path)
+SETTINGS = get_definitions(NodeConfig)
+
+
+def load_config(path: Path, changes: Mapping[str, SettingValue] | None = None) -> NodeConfig:
+    """Load and validate the settings, as if `changes` were in the file. Raises NodeError naming the invalid setting."""
+    config = _merge_sources(path, changes or {})
     validate_config(path, config)
     # URLs copied from a browser end in a slash, which peers would reject.
     return replace(config, public_url=config.public_url.rstrip("/"))
 
 
-def _describe_source(path: Path, name: str) -> str:
+def is_set_by_environment(name: str) -> bool:
+    """Return whether an environment variable overrides the setting."""
+    return ENV_PREFIX + name.upper() in os.environ
+
+
+def _describe_source(path: Path, name: str) -> Message:
     """Name the environment variable or file entry that a setting comes from."""
-    variable = ENV_PREFIX + name.upper()
-    return variable if variable in os.environ else f"'{name}' in {path}"
+    if is_set_by_environment(name):
+        return Message(ENV_PREFIX + name.upper())
+    return Message("'{name}' in {path}", name=name, path=path)
 
 
-def _merge_sources(path: Path) -> NodeConfig:
+def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfig:
     """Merge the settings from the TOML file and from environment variables, and check their types."""
-    values = _read_toml(path)
-    types = {item.name: type(getattr(NodeConfig(), item.name)) for item in fields(NodeConfig)}
+    values = {**_read_toml(path), **changes}
+    types = {name: type(setting.default) for name, setting in SETTINGS.items()}
     _check_environment(types)
     for name, expected_type in types.items():
         text = os.environ.get(ENV_PREFIX + name.upper())
@@ -211,7 +431,7 @@ def _merge_sources(path: Path) -> NodeConfig:
         if types[name] is tuple and type(value) is list and all(type(item) is str for item in value):
             values[name] = tuple(value)
         elif type(value) is not types[name]:
-            actual = "" if name in SECRET_SETTINGS else f", not {value!r}"
+            actual = "" if SETTINGS[name].is_secret else f", not {value!r}"
             raise NodeError(
                 "{setting} must be {expected}{actual}.",
                 setting=_describe_source(path, name),
@@ -240,16 +460,8 @@ def validate_config(path: Path, config: NodeConfig) -> None:
             "{setting} must not be empty: use 127.0.0.1 for local access only, or 0.0.0.0 for all interfaces.",
             setting=_describe_source(path, "host"),
         )
-    for name, (minimum, maximum) in _INTEGER_RANGES.items():
-        value = getattr(config, name)
-        if not minimum <= value <= maximum:
-            raise NodeError(
-                "{setting} must be from {minimum} to {maximum}, not {value}.",
-                setting=_describe_source(path, name),
-                minimum=minimum,
-                maximum=maximum,
-                value=value,
-            )
+    _validate_integers(path, config)
+    _validate_backups(path, config)
     _validate_replica(path, config)
     try:
         parse_networks(config.trusted_proxies)
@@ -265,13 +477,6 @@ def validate_config(path: Path, config: NodeConfig) -> None:
         )
     if config.smtp_server and not config.email:
         raise NodeError("{setting} requires 'email' to be set.", setting=_describe_source(path, "smtp_server"))
-    for name in ("max_listings", "max_disk_mb", "max_images_mb", "max_own_images_mb"):
-        if getattr(config, name) < 0:
-            raise NodeError(
-                "{setting} must be 0 or more, not {value}.",
-                setting=_describe_source(path, name),
-                value=getattr(config, name),
-            )
     _validate_choices(path, config)
     if config.tenant_url_pattern and not _TENANT_URL_PATTERN.fullmatch(config.tenant_url_pattern):
         raise NodeError(
@@ -300,6 +505,34 @@ def validate_config(path: Path, config: NodeConfig) -> None:
             public_url=config.public_url,
         )
     validate_https(config)
+
+
+def _validate_integers(path: Path, config: NodeConfig) -> None:
+    for name, setting in SETTINGS.items():
+        value = getattr(config, name)
+        if setting.bounds is not None and not setting.bounds[0] <= value <= setting.bounds[1]:
+            raise NodeError(
+                "{setting} must be from {minimum} to {maximum}, not {value}.",
+                setting=_describe_source(path, name),
+                minimum=setting.bounds[0],
+                maximum=setting.bounds[1],
+                value=value,
+            )
+        if type(value) is int and value < 0:
+            raise NodeError(
+                "{setting} must be 0 or more, not {value}.", setting=_describe_source(path, name), value=value
+            )
+
+
+def _validate_backups(path: Path, config: NodeConfig) -> None:
+    if 0 < len(config.backup_passphrase) < MIN_BACKUP_PASSPHRASE_LENGTH:
+        raise NodeError(
+            "{setting} must have at least {minimum} characters.",
+            setting=_describe_source(path, "backup_passphrase"),
+            minimum=MIN_BACKUP_PASSPHRASE_LENGTH,
+        )
+    if config.backup_directory and not Path(config.backup_directory).is_absolute():
+        raise NodeError("{setting} must be an absolute path.", setting=_describe_source(path, "backup_directory"))
 
 
 def _read_toml(path: Path) -> dict[str, Any]:
@@ -374,7 +607,13 @@ def save_config(path: Path, config: NodeConfig) -> None:
 
 def update_setting(path: Path, name: str, value: Any) -> None:
     """Write one setting, keeping the file's comments and layout and ignoring the environment."""
-    _write_settings(path, path.read_text("utf-8-sig") if path.exists() else "", {name: value})
+    update_settings(path, {name: value})
+
+
+def update_settings(path: Path, values: Mapping[str, SettingValue]) -> None:
+    """Write several settings atomically, keeping the file's comments and layout and ignoring the environment."""
+    with serialize_writes(path.parent):  # the node and a command may write at the same time
+        _write_settings(path, path.read_text("utf-8-sig") if path.exists() else _FILE_HEADER, dict(values))
 
 
 def _write_settings(path: Path, text: str, values: dict[str, Any]) -> None:
@@ -387,7 +626,7 @@ def _write_settings(path: Path, text: str, values: dict[str, Any]) -> None:
         _read_toml(path)  # raises NodeError with the offending line
         raise
     document.update(values)
-    write_durably(path, document.as_string().encode(), mode=0o644)
+    write_durably(path, document.as_string().encode())
 
 
 _TYPE_DESCRIPTIONS = {
@@ -463,12 +702,12 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
 
 def _validate_choices(path: Path, config: NodeConfig) -> None:
     """Validate the settings that have a fixed set of values, and the metrics settings."""
-    for name, allowed in _CHOICES.items():
-        if getattr(config, name) not in allowed:
+    for name, setting in SETTINGS.items():
+        if setting.choices and getattr(config, name) not in setting.choices:
             raise NodeError(
                 "{setting} must be one of {allowed}, not {value!r}.",
                 setting=_describe_source(path, name),
-                allowed=", ".join(allowed),
+                allowed=", ".join(setting.choices),
                 value=getattr(config, name),
             )
     for network in config.metrics_allowed_networks:

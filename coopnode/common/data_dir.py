@@ -11,6 +11,8 @@ import os
 import pwd
 import shutil
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
@@ -21,7 +23,9 @@ HOME_ENV_VAR = "COOPNODE_HOME"
 PREVIOUS_PREFIX = "before-"
 """Name prefix of data moved aside by a restore. It is never deleted automatically."""
 _RESTORE_PLAN_FILE = "plan.json"
-_KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "disk-reserve", "tls"})
+_KEPT_ON_RESTORE = frozenset(
+    {"lock", "backup.lock", "backups", "hosted", "incoming", "disk-reserve", "setup.json", "tls"}
+)
 """Files and directories that restoring a backup leaves in place. Hosted sellers have their own backups, and
 the TLS certificate belongs to the machine.
 """
@@ -57,6 +61,9 @@ class DataDirectory:
         self.incoming = path / "incoming"
         self.disk_reserve = path / "disk-reserve"
         self.tls = path / "tls"
+        self.backups = path / "backups"
+        self.settings_trial = path / "settings-trial.json"
+        self.setup_draft = path / "setup.json"
         self._lock_path = path / "lock"
 
     def exists(self) -> bool:
@@ -251,6 +258,17 @@ def mkdir_durably(path: Path, *, mode: int = 0o777) -> None:
     path.mkdir(mode=mode, parents=True, exist_ok=True)
     for directory in missing:
         fsync_path(directory.parent)
+
+
+@contextmanager
+def serialize_writes(directory: Path) -> Iterator[None]:
+    """Wait until no other process is inside this block for the same directory."""
+    descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
 
 
 def write_durably(path: Path, data: bytes, *, mode: int = 0o600) -> None:

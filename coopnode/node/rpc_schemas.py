@@ -286,6 +286,17 @@ class StopNode(RpcRequest[Acknowledgment], tag="stop"):
     """Ask the node to shut down."""
 
 
+class ReloadedSettings(Struct):
+    """The result of reloading the settings."""
+
+    needs_restart: list[str]
+    """The names of the changed settings that apply only after a restart."""
+
+
+class ReloadSettings(RpcRequest[ReloadedSettings], tag="config.reload"):
+    """Apply the settings from the file that need no restart."""
+
+
 class RestartNode(RpcRequest[Acknowledgment], tag="restart"):
     """Ask the node to restart without closing its port."""
 

@@ -32,6 +32,8 @@ from coopnode.inventory import image_gc
 from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
+from coopnode.node.scheduled_backups import BackupScheduler
+from coopnode.node.settings import SettingsService
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
@@ -104,6 +106,7 @@ class NodeRuntime:
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.reachability = ReachabilityService(self, self.delivery_loop.announce)
+        self.settings, self.backups = SettingsService(context), BackupScheduler(context)
         self.url = ""
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")

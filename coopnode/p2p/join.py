@@ -13,8 +13,11 @@ import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
+from urllib.parse import unquote
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.core import local_coop_state
 from coopnode.core.context import NodeContext
 from coopnode.p2p.address_policy import (
     open_client,
@@ -36,6 +39,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.invitation import InvitationCode
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
@@ -131,6 +135,38 @@ async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, I
     return await _try_endpoints(context, parsed_invitation, fetch), parsed_invitation
 
 
+async def check_invitation(context: NodeContext, text: str) -> None:
+    """Check an invitation against the co-op's current roster, without storing anything.
+
+    Raises NodeError if it cannot admit this node. A revocation is not on the roster and shows only when applying.
+    """
+    try:
+        parsed_invitation = _decode_invitation(text)
+    except NodeError as error:
+        raise NodeError(Message("This is not a complete invitation. Copy the whole link again.")) from error
+
+    async def fetch(peer: _BootstrapPeer) -> CoopState:
+        genesis = blocks.verify_genesis(await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
+        if proof := await peer.get(f"{ROSTER_PATH}?after=0", AnyListener.UNVERIFIED):
+            return local_coop_state.membership_from_roster_proof(genesis, proof).roster
+        return local_coop_state.membership_from_genesis(genesis).roster
+
+    roster = await _try_endpoints(context, parsed_invitation, fetch)
+    if context.member_id not in roster.members and (
+        problem := find_invitation_problem(context, parsed_invitation, roster)
+    ):
+        raise NodeError(problem)
+
+
+def find_invitation_problem(context: NodeContext, code: InvitationCode, roster: CoopState) -> Message | None:
+    """Return why an invitation can no longer admit anyone, as far as the roster shows."""
+    if roster.invitation_uses.get(code.statement.slot, 0) >= code.statement.fields["uses"]:
+        return Message("This invitation has already been used. Ask the member for a new one.")
+    if max(roster.time_ms, context.env.now_ms()) > code.statement.fields["until_ms"]:
+        return Message("This invitation has expired. Ask the member for a new one.")
+    return None
+
+
 async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     """Download the co-op's governance blocks again from any of *urls* after data loss.
 
@@ -208,8 +244,9 @@ def _has_signed_for(tx: Transaction, context: NodeContext, coop_id: bytes) -> bo
 
 
 def _decode_invitation(text: str) -> InvitationCode:
+    """Decode an invitation code, or a link that has one as its fragment."""
     try:
-        return invitation.parse_invitation(text)
+        return invitation.parse_invitation(unquote(text.rpartition("#")[2]))
     except ProtocolError as rejection:
         raise NodeError("The invitation is invalid or incomplete: {detail}.", detail=rejection.detail) from rejection
 

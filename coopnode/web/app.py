@@ -7,7 +7,7 @@ The routes defined here skip Host, Origin and cookie checks. Most are public and
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 
 from aiohttp import web
@@ -172,14 +172,16 @@ def create_runner(
 
 
 async def serve(
-    context: NodeContext, *, on_ready: Callable[[NodeRuntime], None] | None = None
+    context: NodeContext, *, overridden: Iterable[str] = (), on_ready: Callable[[NodeRuntime], None] | None = None
 ) -> PublicListener | None:
     """Run a node until it is stopped. Raises NodeError if it cannot start.
 
-    Returns the still-open listener if the node should restart, otherwise None.
+    `overridden` names the settings that were given on the command line. Returns the still-open listener if the node
+    should restart, otherwise None.
     """
     reduce_collections()
     node, shutdown = NodeRuntime(context), ShutdownController()
+    node.settings.overridden = frozenset(overridden)
     worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
     runner.app[SHUTDOWN_KEY] = shutdown
@@ -198,7 +200,11 @@ async def serve(
         await control.start(context.data_dir)
         supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern)
         background_tasks += (
-            asyncio.create_task(run_notification_scheduler(node), name="notifications"),
+            asyncio.create_task(
+                node.settings.rerun_on_change(lambda: run_notification_scheduler(node)), name="notifications"
+            ),
+            asyncio.create_task(node.settings.run_trial(shutdown.restart, asyncio.sleep), name="settings trial"),
+            asyncio.create_task(node.backups.run(), name="backups"),
             asyncio.create_task(node.certificates.run(), name="certificates"),
             asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="disk-reserve"),
         )

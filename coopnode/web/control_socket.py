@@ -57,6 +57,8 @@ from coopnode.node.rpc_schemas import (
     NodeStatus,
     NotificationTestReport,
     PeerList,
+    ReloadedSettings,
+    ReloadSettings,
     RestartNode,
     RuntimeStatus,
     SendTestNotification,
@@ -141,6 +143,7 @@ class ControlServer:
             InviteTenant: self._invite_tenant,
             StartTenant: self._start_tenant,
             StopTenant: self._stop_tenant,
+            ReloadSettings: self._reload_settings,
             StopNode: self._request_stop,
             RestartNode: self._request_restart,
         }
@@ -333,6 +336,10 @@ class ControlServer:
     async def _stop_tenant(self, request: StopTenant) -> Acknowledgment:
         await self._supervisor.stop_tenant(request.name)
         return Acknowledgment()
+
+    async def _reload_settings(self, request: ReloadSettings) -> ReloadedSettings:
+        self._node.settings.reload()
+        return ReloadedSettings(self._node.settings.list_pending())
 
     async def _request_stop(self, request: StopNode) -> Acknowledgment:
         self._shutdown.stop()

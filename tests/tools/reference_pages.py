@@ -5,20 +5,17 @@ A page requests one with a marker such as `<!-- generated: cli -->`. Tests call 
 
 from __future__ import annotations
 
-import ast
 import inspect
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import fields
-from itertools import pairwise
 from typing import Any, cast
 
 import click
 
 from coopnode import __version__
 from coopnode.cli import main
-from coopnode.common.config import NodeConfig
+from coopnode.common.config import SETTINGS
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.api.openapi import build_openapi
 from coopnode.web.app import create_app
@@ -67,18 +64,18 @@ def _get_command_path(context: click.Context) -> str:
 
 
 def render_settings() -> str:
-    """Return a table of all settings, described by the attribute docstrings of `NodeConfig`."""
-    (class_node,) = ast.parse(inspect.getsource(NodeConfig)).body
-    assert isinstance(class_node, ast.ClassDef)
-    descriptions = {
-        ast.unparse(node.target): ast.literal_eval(following.value)
-        for node, following in pairwise(class_node.body)
-        if isinstance(node, ast.AnnAssign) and isinstance(following, ast.Expr)
-    }
-    return _format_table(
-        ("Setting", "Default", "Description"),
-        [(f"`{item.name}`", f"`{json.dumps(item.default)}`", descriptions[item.name]) for item in fields(NodeConfig)],
-    )
+    """Return a table of all settings."""
+    rows = [
+        (
+            f"`{name}`",
+            f"`{json.dumps(setting.default)}`",
+            f"{setting.label}. {setting.hint or ''}".strip()
+            + (f" One of: {', '.join(setting.choices)}." if setting.choices else ""),
+            "at once" if setting.is_live else "after a restart",
+        )
+        for name, setting in SETTINGS.items()
+    ]
+    return _format_table(("Setting", "Default", "Description", "Applies"), rows)
 
 
 def render_http_api() -> str:

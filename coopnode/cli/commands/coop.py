@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import click
+from msgspec.structs import asdict
 
 from coopnode.cli import output
 from coopnode.cli.commands import members, successor
 from coopnode.cli.commands.vote_procedure import resign
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, GetCoop, JoinCoop
+from coopnode.governance.members.rpc_schemas import (
+    CreateCoop,
+    CreateInvitation,
+    GetCoop,
+    JoinCoop,
+    ListInvitations,
+    RevokeInvitation,
+)
 
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
@@ -86,6 +94,40 @@ def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool)
     if result.admission == "vote":
         output.print_note("This co-op admits members by vote. Run `coopnode coop applications` to list applicants.")
     output.print_line(result.invitation)
+
+
+@coop.command("invitations")
+@click.option("--revoke", metavar="ID", help="Revoke this invitation first.")
+@json_option
+@with_examples("coopnode coop invitations")
+@pass_state
+def list_invitations(state: CliContext, revoke: str | None, *, as_json: bool) -> None:
+    """List your open invitations, or revoke one."""
+    if revoke is not None:
+        state.execute_and_broadcast(RevokeInvitation(revoke))
+    invitations = state.execute(ListInvitations(endpoints=[])).invitations
+    if as_json:
+        output.print_json(
+            {
+                "invitations": [
+                    {name: value for name, value in asdict(entry).items() if name != "invitation"}
+                    for entry in invitations
+                ]
+            }
+        )
+        return
+    rows = [
+        (
+            entry.id,
+            f"{entry.used} of {entry.uses}",
+            "revoked" if entry.is_revoked else output.format_time(entry.expires_at_ms),
+        )
+        for entry in invitations
+    ]
+    if rows:
+        output.print_table(("id", "used", "expires"), rows)
+    else:
+        output.print_line("You have no open invitations.")
 
 
 @coop.command("join")

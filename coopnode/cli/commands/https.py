@@ -150,7 +150,7 @@ def _restore_settings(state: CliContext, content: bytes) -> None:
     from coopnode.common.data_dir import write_durably
 
     output.print_note("Restoring the previous settings.")
-    write_durably(state.data_dir.config, content, mode=0o644)
+    write_durably(state.data_dir.config, content)
     _restart_if_running(state)
 
 

@@ -6,7 +6,7 @@ import msgspec
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import MemberSchema
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
@@ -19,12 +19,18 @@ from coopnode.governance.members.rpc_schemas import (
     CreatedInvitation,
     CreateInvitation,
     GetCoop,
+    InvitationList,
     JoinCoop,
     JoinResult,
+    ListInvitations,
+    OpenInvitation,
+    RevokedInvitation,
+    RevokeInvitation,
 )
 from coopnode.p2p import join
 from coopnode.p2p.address_policy import AddressKind, classify_url
-from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.governance.invitation import InvitationCode, format_invitation
 from coopnode.storage import Transaction
 
 MAX_INVITATION_DAYS = 366
@@ -57,6 +63,48 @@ def create_invitation(
     text, post_commit = context.create_invitation(tx, request.uses, request.days, urls)
     admission = parameters.get_choice_parameter(context.require_membership().roster.policy, "admission")
     return CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls)), post_commit
+
+
+def list_invitations(tx: Transaction, context: NodeContext, request: ListInvitations) -> InvitationList:
+    """Return this member's invitations that are neither expired nor used up."""
+    membership = context.require_membership()
+    urls = tuple(get_own_endpoints(context) if request.endpoints is None else request.endpoints)
+    invitations = [
+        OpenInvitation(
+            id=_get_invitation_id(statement),
+            invitation=format_invitation(InvitationCode(membership.coop_id, statement, urls)),
+            created_at_ms=statement.revision // 1_000,
+            expires_at_ms=statement.fields["until_ms"],
+            uses=statement.fields["uses"],
+            used=membership.roster.invitation_uses.get(statement.slot, 0),
+            is_revoked=bool(statement.fields.get("revoked")),
+        )
+        for statement in _load_own_invitations(tx, context)
+    ]
+    return InvitationList(sorted(invitations, key=lambda entry: (entry.is_revoked, -entry.created_at_ms)))
+
+
+def revoke_invitation(
+    tx: Transaction, context: NodeContext, request: RevokeInvitation
+) -> tuple[RevokedInvitation, PostCommit]:
+    """Replace an invitation with its revocation (protocol/spec/identity.md section 3.1). Raises NotFoundError."""
+    for statement in _load_own_invitations(tx, context):
+        if _get_invitation_id(statement) == request.id:
+            item = context.sign_statement(tx, statements.INVITATION, {**statement.fields, "revoked": True})
+            return RevokedInvitation(request.id), PostCommit(own_items=[item])
+    raise NotFoundError(Message("There is no such invitation. It may have expired or been used up."))
+
+
+def _load_own_invitations(tx: Transaction, context: NodeContext) -> list[statements.SignedStatement]:
+    items, now_ms = tx.gossip_items.list_by_topic(statements.INVITATION.encode()), context.env.now_ms()
+    invitations = (statements.decode_statement(item.data) for item in items)
+    return [
+        entry for entry in invitations if entry.member_id == context.member_id and entry.fields["until_ms"] >= now_ms
+    ]
+
+
+def _get_invitation_id(statement: statements.SignedStatement) -> str:
+    return statement.slot.hex()[:12]
 
 
 def _check_urls(urls: list[str]) -> Message | None:
@@ -123,5 +171,7 @@ def get_own_endpoints(context: NodeContext) -> list[str]:
 OPERATIONS = (
     mutation(CreateCoop, create_coop),
     mutation(CreateInvitation, create_invitation),
+    query(ListInvitations, list_invitations),
+    mutation(RevokeInvitation, revoke_invitation),
     query(GetCoop, get_coop),
 )

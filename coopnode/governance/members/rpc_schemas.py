@@ -50,6 +50,43 @@ class CreateInvitation(RpcRequest[CreatedInvitation], tag="coop.invite"):
     endpoints: list[str] | None = None
 
 
+class OpenInvitation(Struct):
+    """One of this member's invitations that is neither expired nor used up."""
+
+    id: str
+    invitation: str
+    """The code to send."""
+    created_at_ms: int
+    expires_at_ms: int
+    uses: int
+    used: int
+    is_revoked: bool
+
+
+class InvitationList(Struct):
+    """The member's invitations, newest first."""
+
+    invitations: list[OpenInvitation]
+
+
+class ListInvitations(RpcRequest[InvitationList], tag="coop.invitations"):
+    """List this member's invitations. Their codes lead to `endpoints`, by default this node's configured URL."""
+
+    endpoints: list[str] | None = None
+
+
+class RevokedInvitation(Struct):
+    """An invitation that admits nobody any more."""
+
+    id: str
+
+
+class RevokeInvitation(RpcRequest[RevokedInvitation], tag="coop.revoke_invitation"):
+    """Revoke an invitation. Members that it has already admitted stay."""
+
+    id: str
+
+
 class JoinResult(Struct):
     """The co-op that this node has joined or applied to."""
 

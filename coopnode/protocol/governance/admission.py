@@ -58,6 +58,8 @@ def check_invitation(
     state.verify_statement(invitation, get_identity)
     if application.fields["invitation"] != invitation.slot:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the application refers to a different invitation")
+    if invitation.fields.get("revoked"):
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has been revoked")
     if state.time_ms > invitation.fields["until_ms"]:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has expired")
     if state.invitation_uses.get(invitation.slot, 0) >= invitation.fields["uses"]:

@@ -248,6 +248,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "uses": validation.integer(1, MAX_INVITATION_USES),
         },
         slot_fields=("nonce",),
+        optional={"revoked": validation.boolean},
     ),
     APPLICATION: StatementSchema(
         {

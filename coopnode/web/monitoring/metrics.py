@@ -76,8 +76,10 @@ class MetricsCollector:
         return NodeMetrics(database, process, http.requests.total(), http.server_errors, round(http.max_loop_lag_s, 3))
 
     async def list_warnings(self) -> list[str]:
-        """Return warnings for the operator: reasons why the node is not ready, and reverse proxy problems."""
-        return [*await self._readiness.get_unready_reasons(), *self._get_proxy_warnings()]
+        """Return warnings for the operator: why the node is not ready, reverse proxy problems and failed backups."""
+        failure = self._node.backups.failure
+        backup_warnings = [] if failure is None else [str(failure.warning)]
+        return [*await self._readiness.get_unready_reasons(), *self._get_proxy_warnings(), *backup_warnings]
 
     async def get_series(self) -> list[MetricFamily]:
         """Return all metrics as Prometheus series."""

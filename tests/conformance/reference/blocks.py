@@ -84,6 +84,7 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
     used = state.uses.get(invitation["slot_id"], 0)
     require(application["invitation"] == invitation["slot_id"], "invitation_void")
     require(state.time_ms <= invitation["until_ms"] and used < invitation["uses"], "invitation_void")
+    require(not invitation.get("revoked"), "invitation_void")
     state.admit(application, invitation["member"])
     state.uses[invitation["slot_id"]] = used + 1
 

@@ -277,6 +277,7 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
         "recover_since_ms": MS,
     },
     "block": {"salt": binary(16)},
+    "invitation": {"revoked": boolean},
     "application": {"associate": boolean},
     "ballot": {
         "reason": text_field(1, 2000),

@@ -147,6 +147,7 @@ def build_admission_vectors() -> list[Vector]:
         "ok",
         make_admit_action(good, make_application(make_invitation(uses=2))),
     )
+    add_case("revoked invitation", "by its author", "invitation_void", make_admit_action(make_invitation(revoked=True)))
     used = BASE_STATE.with_changes(invitation_uses={get_slot(good): 1})
     add_case("used up before", "by the state", "invitation_void", make_admit_action(good), fixture=used)
     add_case(

@@ -1,0 +1,67 @@
+"""The typed description of a setting: its value, its texts, who may change it and when a change applies."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, fields
+from enum import Enum, StrEnum
+from typing import Any, TypeVar
+
+from coopnode.common.i18n import Message
+
+SettingValue = str | int | bool | tuple[str, ...]
+T = TypeVar("T")
+
+
+class SettingSection(StrEnum):
+    """The admin page on which a setting appears."""
+
+    GENERAL = "general"
+    EMAIL = "email"
+    ADDRESS = "address"
+    BACKUPS = "backups"
+    NETWORK = "network"
+    STORAGE = "storage"
+    SYSTEM = "system"
+
+
+class SettingEditor(Enum):
+    """The least privileged party that may change a setting."""
+
+    TENANT = "tenant"
+    """Anyone who may change settings in the browser, including sellers hosted on another member's machine."""
+    OPERATOR = "operator"
+    """Only on a node that is not hosted, because the setting uses the machine's network or resources."""
+    TERMINAL = "terminal"
+    """Never in the browser, because the setting names a path or decides where the node's data or trust goes."""
+
+
+@dataclass(frozen=True, slots=True)
+class SettingDefinition:
+    """Everything about a setting except its current value. Its type is that of `default`."""
+
+    default: SettingValue
+    section: SettingSection
+    label: Message
+    hint: Message | None = None
+    editor: SettingEditor = SettingEditor.OPERATOR
+    is_live: bool = False
+    """Whether a change applies without a restart."""
+    is_secret: bool = False
+    """Whether the value must never be displayed or logged."""
+    can_lock_out: bool = False
+    """Whether a wrong value can make the admin pages unreachable."""
+    choices: tuple[str, ...] = ()
+    bounds: tuple[int, int] | None = None
+    """The minimum and maximum of an integer."""
+
+
+def define_setting(default: T, *args: Any, **options: Any) -> T:
+    """Return a dataclass field that carries a `SettingDefinition` with these arguments."""
+    definition = SettingDefinition(default, *args, **options)  # type: ignore[arg-type]
+    return field(default=default, repr=not definition.is_secret, metadata={"definition": definition})
+
+
+def get_definitions(config_class: type[Any]) -> Mapping[str, SettingDefinition]:
+    """Return the definitions of a dataclass's fields by name, in order."""
+    return {item.name: item.metadata["definition"] for item in fields(config_class)}

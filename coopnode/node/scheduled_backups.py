@@ -1,0 +1,122 @@
+"""Encrypted backups on a schedule, with retention. The files in the backup directory are the only stored state."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.node import backup
+from coopnode.node.operations import snapshot_database
+from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.storage import StorageError
+
+log = logging.getLogger(__name__)
+HOUR_MS = 3_600_000
+RETRY_MS = HOUR_MS // 4
+CHECK_INTERVAL_S = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class StoredBackup:
+    """A backup of this node in the backup directory."""
+
+    path: Path
+    created_at_ms: int
+    size_bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class BackupFailure:
+    """Why the latest backup failed."""
+
+    failed_at_ms: int
+    reason: Message
+
+    @property
+    def warning(self) -> Message:
+        """The text for the operator."""
+        return Message(
+            "The backup of {time:datetime} failed: {reason:sentence}", time=self.failed_at_ms, reason=self.reason
+        )
+
+
+class BackupScheduler:
+    """Creates and lists the backups in the configured directory."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._context = context
+        self.failure: BackupFailure | None = None
+        """Cleared by the next successful backup. After a restart, the backup is still due and is tried again."""
+
+    @property
+    def directory(self) -> Path:
+        """Where the backups are."""
+        return Path(self._context.config.backup_directory or self._context.data_dir.backups)
+
+    def list_backups(self) -> list[StoredBackup]:
+        """Return this node's readable backups, newest first."""
+        backups = []
+        for path in sorted(self.directory.glob(f"coopnode-{self._context.member_id.hex()[:8]}-*.backup"), reverse=True):
+            try:
+                backups.append(StoredBackup(path, backup.read_backup_info(path).created_at_ms, path.stat().st_size))
+            except (OSError, NodeError):
+                continue  # pruned in the meantime, or damaged and so of no use
+        return backups
+
+    def get_backup(self, name: str) -> StoredBackup:
+        """Return the backup with this file name. Raises NotFoundError."""
+        for stored in self.list_backups():
+            if stored.path.name == name:
+                return stored
+        raise NotFoundError("This backup no longer exists.")
+
+    def get_next_due_ms(self) -> int | None:
+        """Return when the next backup is due, or None if scheduled backups are off."""
+        config, now_ms = self._context.config, self._context.env.now_ms()
+        if not config.backup_passphrase or not config.backup_interval_hours:
+            return None
+        if self.failure is not None:
+            return self.failure.failed_at_ms + RETRY_MS
+        # A backup from the future, made while the clock was wrong, must not suspend the schedule.
+        times_ms = [stored.created_at_ms for stored in self.list_backups() if stored.created_at_ms <= now_ms]
+        return max(times_ms) + config.backup_interval_hours * HOUR_MS if times_ms else now_ms
+
+    async def back_up(self) -> None:
+        """Create a backup and delete the oldest ones, or set `failure`. Raises NodeError without a passphrase."""
+        if not self._context.config.backup_passphrase:
+            raise NodeError("Set a backup passphrase first.")
+        try:
+            await asyncio.to_thread(self._write_backup)
+        except (OSError, NodeError, StorageError) as error:
+            reason = Message("{reason}", reason=getattr(error, "strerror", None) or error)
+            self.failure = BackupFailure(self._context.env.now_ms(), reason)
+            log.error("%s", self.failure.warning)
+        else:
+            self.failure = None
+
+    async def run(self, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+        """Create backups when they are due. Never returns."""
+        while True:
+            await sleep(CHECK_INTERVAL_S)
+            due_ms = await asyncio.to_thread(self.get_next_due_ms)
+            if due_ms is not None and due_ms <= self._context.env.now_ms():
+                await self.back_up()
+
+    def _write_backup(self) -> None:
+        context = self._context
+        if not context.config.backup_directory:
+            self.directory.mkdir(mode=0o700, exist_ok=True)
+        elif not self.directory.is_dir():  # creating it would hide a disk that is not mounted
+            raise NodeError("The directory {path} does not exist.", path=self.directory)
+        with backup.backup_lock(context.data_dir):
+            source = context.database.read(snapshot_database, context, SnapshotDatabase())
+            file = backup.write_backup(
+                context.data_dir, source, self.directory, context.env, context.config.backup_passphrase
+            )
+        backup.prune_backups(file, context.config.backup_keep)
