@@ -57,14 +57,6 @@ class InvalidInputError(NodeError):
         super().__init__(message, status=400, code=code, **values)
 
 
-class FieldError(InvalidInputError):
-    """The input is invalid, and the form field or setting named `field` is at fault."""
-
-    def __init__(self, field: str, message: Message) -> None:
-        super().__init__(message)
-        self.field = field
-
-
 def truncate_input(value: object) -> str:
     """Collapse user input to one short line for use in a message."""
     line = " ".join(str(value).split())

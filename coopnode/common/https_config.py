@@ -25,8 +25,6 @@ def get_certificate_host(config: NodeConfig) -> str:
 
 def validate_https(config: NodeConfig) -> None:
     """Raise NodeError if the HTTPS settings contradict each other. `public_url` must already be a valid URL."""
-    if config.https not in (HTTPS_OFF, HTTPS_AUTO):
-        raise NodeError('The setting \'https\' must be "off" or "auto", not {value!r}.', value=config.https)
     if not config.acme_directory_url.startswith("https://"):
         raise NodeError("'acme_directory_url' must begin with https://, not {url!r}.", url=config.acme_directory_url)
     if config.https == HTTPS_OFF:

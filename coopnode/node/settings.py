@@ -18,7 +18,7 @@ import msgspec
 from coopnode.common import config as config_module
 from coopnode.common.config import SETTINGS, NodeConfig
 from coopnode.common.data_dir import DataDirectory, write_durably
-from coopnode.common.errors import FieldError
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.setting_changes import validate_changes
 from coopnode.common.setting_definitions import SettingEditor, SettingValue
@@ -73,12 +73,12 @@ class SettingsService:
         return None
 
     def save(self, values: Mapping[str, SettingValue]) -> None:
-        """Save values entered in the browser, all or none, and apply the live ones. Raises FieldError."""
+        """Save values entered in the browser, all or none, and apply the live ones. Raises InvalidInputError."""
         context, saved = self._context, self.load_saved()
         changes = {name: value for name, value in values.items() if value != getattr(saved, name)}
         for name in changes:
             if reason := self.get_lock_reason(name):
-                raise FieldError(name, reason)
+                raise InvalidInputError(reason, field=name)
         if not changes:
             return
         config = self._apply_overrides(validate_changes(context.data_dir.config, changes))
@@ -170,20 +170,20 @@ def _check_smtp_server(config: NodeConfig, *, has_new_password: bool) -> None:
     if not config.smtp_server:
         return
     if config.smtp_password and not has_new_password:  # or the stored password could be sent to anyone's server
-        raise FieldError("smtp_password", Message("Enter the password again, because the server has changed."))
+        raise InvalidInputError(Message("Enter the password again, because the server has changed."), field="smtp_password")
     if config.hosting_url and parse_smtp_server(config).is_local:
-        raise FieldError("smtp_server", Message("A hosted shop must use a mail server on the internet."))
+        raise InvalidInputError(Message("A hosted shop must use a mail server on the internet."), field="smtp_server")
 
 
 def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str, SettingValue]) -> None:
-    """Raise FieldError for a change that is certain to lock the owner out."""
+    """Raise InvalidInputError for a change that is certain to lock the owner out."""
     if "requests_per_minute" in changes and 0 < config.requests_per_minute < MIN_REQUESTS_PER_MINUTE:
         reason = Message(
             "Enter 0 or at least {minimum}, or you could not open this page.", minimum=MIN_REQUESTS_PER_MINUTE
         )
-        raise FieldError("requests_per_minute", reason)
+        raise InvalidInputError(reason, field="requests_per_minute")
     if "public_url" in changes and config.hosting_url:
-        raise FieldError("public_url", Message("Enter the address without a path, such as https://shop.example."))
+        raise InvalidInputError(Message("Enter the address without a path, such as https://shop.example."), field="public_url")
     if changes.keys().isdisjoint(("host", "port")):
         return
     try:
@@ -196,5 +196,5 @@ def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str,
     except (OSError, ValueError) as error:
         if getattr(error, "errno", None) in (errno.EADDRINUSE, errno.EACCES):
             reason = Message("Port {port} is in use or not permitted. Choose another one.", port=config.port)
-            raise FieldError("port", reason) from error
-        raise FieldError("host", Message("{host} is not an IP address of this machine.", host=config.host)) from error
+            raise InvalidInputError(reason, field="port") from error
+        raise InvalidInputError(Message("{host} is not an IP address of this machine.", host=config.host), field="host") from error

@@ -18,6 +18,7 @@ from coopnode.common.garbage_collector import reduce_collections
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
+from coopnode.node.connectivity.report import track_access
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.router_ports import RouterPorts
 from coopnode.node.notifications.scheduler import run_notification_scheduler
@@ -204,6 +205,7 @@ async def serve(
                 node.settings.rerun_on_change(lambda: run_notification_scheduler(node)), name="notifications"
             ),
             asyncio.create_task(node.settings.run_trial(shutdown.restart, asyncio.sleep), name="settings trial"),
+            asyncio.create_task(track_access(node), name="access history"),
             asyncio.create_task(node.backups.run(), name="backups"),
             asyncio.create_task(node.certificates.run(), name="certificates"),
             asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="disk-reserve"),

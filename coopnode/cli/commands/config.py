@@ -9,7 +9,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.rpc_client import SocketRpcClient
-from coopnode.common.errors import FieldError, InvalidInputError
+from coopnode.common.errors import InvalidInputError
 from coopnode.node.rpc_schemas import ReloadSettings
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ def set_settings(state: CliContext, pairs: tuple[str, ...], *, as_json: bool) ->
             name: setting_changes.parse_setting(name, text) for name, text in zip(pairs[::2], pairs[1::2], strict=True)
         }
         setting_changes.validate_changes(state.data_dir.config, changes)
-    except FieldError as error:
+    except InvalidInputError as error:
         raise InvalidInputError("Cannot set '{name}': {reason}", name=error.field, reason=error) from error
     if not state.data_dir.path.exists():
         state.data_dir.create()

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import NodeConfig
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.node.connectivity import findings
 from coopnode.node.connectivity.models import (
     BuyerAccess,
     ConnectionState,
+    ConnectivityFinding,
     ConnectivityReport,
     MemberConnections,
     PeerAccess,
@@ -28,10 +34,16 @@ from coopnode.p2p.cut_off import count_other_members, get_cut_off_since_ms
 from coopnode.p2p.reachability.status import ReachabilityStatus
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.overlay import is_full_mesh
-from coopnode.storage import Transaction
+from coopnode.storage import StorageError, Transaction
 
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
+
+LIMITED_STATES = frozenset({"local", "unreachable", "other_sites"})
+"""The states of peer and buyer access in which the node cannot be reached from the internet."""
+SINCE_KEY_PREFIX = "unreachable_since:"
+"""Prefix of the keys in `meta` that hold when such a state began."""
+TRACK_INTERVAL_S = 30.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,8 +109,8 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
         findings=[
             *findings.describe_connections(members),
             *findings.describe_reachable_members(reachable, members),
-            *findings.describe_peer_access(peer_access),
-            *findings.describe_buyer_access(buyer_access),
+            *(_add_start_time(tx, finding) for finding in findings.describe_peer_access(peer_access)),
+            *(_add_start_time(tx, finding) for finding in findings.describe_buyer_access(buyer_access)),
             *findings.describe_certificate(snapshot.certificate),
             *findings.describe_relay_usage(relay),
         ],
@@ -108,6 +120,40 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
         certificate=snapshot.certificate,
         relay=relay,
     )
+
+
+async def track_access(node: NodeRuntime) -> None:
+    """Keep a record of since when buyers or members have been unable to reach the node. Never returns."""
+    while True:
+        with suppress(StorageError):  # a full disk is reported elsewhere
+            await record_access(node)
+        await asyncio.sleep(TRACK_INTERVAL_S)
+
+
+async def record_access(node: NodeRuntime) -> None:
+    """Record the start or the end of a period in which buyers or members cannot reach the node."""
+    report = await get_report(node)
+    for topic, access in (("peer_access", report.peer_access), ("buyer_access", report.buyer_access)):
+        if access is None or access.state == "unknown":  # as after every restart, which must not reset the time
+            continue
+        key, is_limited = SINCE_KEY_PREFIX + topic, access.state in LIMITED_STATES
+        if is_limited != bool(await node.read(_load_time, key)):
+            await node.write(_save_time, key, node.context.env.now_ms() if is_limited else 0)
+
+
+def _load_time(tx: Transaction, key: str) -> int:
+    return tx.meta.get_int(key)
+
+
+def _save_time(tx: Transaction, key: str, time_ms: int) -> None:
+    tx.meta.set_int(key, time_ms)
+
+
+def _add_start_time(tx: Transaction, finding: ConnectivityFinding) -> ConnectivityFinding:
+    since_ms = _load_time(tx, SINCE_KEY_PREFIX + finding.topic) if finding.code in LIMITED_STATES else 0
+    if not since_ms:
+        return finding
+    return replace(finding, text=Message("{text} This has been the case since {time:datetime}.", text=finding.text, time=since_ms))
 
 
 def _get_connections(context: NodeContext, snapshot: NetworkSnapshot, catalog: CatalogReader) -> MemberConnections:

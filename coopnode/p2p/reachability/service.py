@@ -216,6 +216,12 @@ class ReachabilityService:
             self._checks[url] = UrlCheck(is_trusted=True)
         self._reconnect()
 
+    async def recheck_urls(self) -> None:
+        """Ask the connected members now to dial this node's public URLs."""
+        for check in self._checks.values():
+            check.due_ms = 0
+        await self.check_due_urls()
+
     async def check_due_urls(self) -> None:
         """Request the dial-backs that are due, and publish the advertised URLs if they have changed."""
         connections = self._get_direct_connections()

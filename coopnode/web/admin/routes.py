@@ -35,6 +35,11 @@ from coopnode.web.admin import (
     profile,
     reorder,
     rfqs,
+    settings,
+    invitations,
+    joining,
+    legal_pages,
+    onboarding,
     shipping,
     storefronts,
     succession,
@@ -82,6 +87,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         succession,
         procedure,
         tenant_export,
+        settings,
+        invitations,
+        joining,
+        legal_pages,
+        onboarding,
     ):
         yield from module.create_routes(admin)
     yield from reorder.create_routes(admin, shopping)

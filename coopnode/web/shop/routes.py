@@ -22,6 +22,7 @@ from coopnode.web.shop import (
     goal_rooms,
     governance,
     guide_pages,
+    legal_pages,
     members,
     orders,
     storefronts,
@@ -55,6 +56,7 @@ def create_routes(
     yield from storefronts.create_routes(node, cache)
     yield from governance.create_routes(node, cache)
     yield from guide_pages.create_routes(node, cache)
+    yield from legal_pages.create_routes(node, cache)
     yield from routes.create_routes(node, cache, shopping)
     yield web.get("/language/{language}", set_language)
     for name in STATIC_FILES:

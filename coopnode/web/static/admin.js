@@ -40,3 +40,13 @@ for (const button of document.querySelectorAll("button[data-print]")) {
   button.hidden = false;
   button.addEventListener("click", () => print());
 }
+
+for (const button of document.querySelectorAll("button[data-copy]")) {
+  const input = document.getElementById(button.dataset.copy);
+  button.hidden = !navigator.clipboard; // available only with HTTPS or on localhost
+  input.addEventListener("focus", () => input.select());
+  button.addEventListener("click", async () => {
+    await navigator.clipboard.writeText(input.value);
+    button.textContent = button.dataset.copied;
+  });
+}

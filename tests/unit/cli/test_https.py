@@ -35,7 +35,7 @@ def test_public_url(monkeypatch: pytest.MonkeyPatch, address: str | None, config
 @pytest.mark.parametrize(
     ("settings", "advice"),
     [
-        ({"https": "on"}, '"off" or "auto"'),
+        ({"https": "on"}, "one of off, auto"),
         ({"public_url": ""}, "needs a 'public_url'"),
         ({"public_url": "http://shop.example"}, "needs a 'public_url'"),
         ({"public_url": "https://shop.example/at/anna"}, "without a path"),

@@ -49,7 +49,7 @@ def test_names_with_special_characters_round_trip(tmp_path: Path, name: str) -> 
     ("text", "sentence"),
     [
         ("nmae = 'x'", "'nmae' in {path} is not a setting. Did you mean 'name'?"),
-        ("nobody = 1", "'nobody' in {path} is not a setting. The settings are: name, host, port"),
+        ("nobody = 1", "'nobody' in {path} is not a setting. The settings are: name, currency"),
         ("prot = 8420", "'prot' in {path} is not a setting. Did you mean 'port'?"),
         ("Public-URL = ''", "'Public-URL' in {path} is not a setting. Did you mean 'public_url'?"),
         ("trusted_proxies = ['proxy']", "'trusted_proxies' in {path} is invalid: 'proxy' does not appear to be"),

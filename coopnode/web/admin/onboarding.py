@@ -1,0 +1,78 @@
+"""The dashboard's setup checklist, computed from the node's state, and its notices about settings and backups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.config import SETTINGS
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.node.connectivity.address_test import is_publicly_reachable
+from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.node.legal_pages import LegalPage, load_legal_page
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.sales.payments.methods import load_payment_methods
+from coopnode.sales.shipping.operations import list_shipping_methods
+from coopnode.sales.shipping.rpc_schemas import ListShippingMethods
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
+
+HIDDEN_KEY = "setup_checklist_hidden"
+
+
+@dataclass(frozen=True, slots=True)
+class NodeNotices:
+    """What the owner has to know about settings and backups."""
+
+    needs_restart: list[Message]
+    """The labels of the settings that wait for a restart."""
+    trial_ends_at_ms: int | None
+    problems: list[Message]
+
+
+def get_node_notices(node: NodeRuntime) -> NodeNotices:
+    """Return the notices for `admin/node_notices.html`."""
+    problems = [] if node.backups.failure is None else [node.backups.failure.warning]
+    try:
+        pending = [SETTINGS[name].label for name in node.settings.list_pending()]
+    except NodeError as error:  # the file was edited by hand, and the next start would fail
+        pending, problems = [], [*problems, error.message]
+    return NodeNotices(pending, node.settings.trial_ends_at_ms, problems)
+
+
+def get_checklist(
+    tx: Transaction, catalog: CatalogReader, node: NodeRuntime, report: ConnectivityReport
+) -> dict[str, bool]:
+    """Return whether each setup task is done, or {} if the owner has hidden the checklist."""
+    if tx.meta.get(HIDDEN_KEY):
+        return {}
+    context, invoices = node.context, load_invoice_settings(tx)
+    issuer = get_issuer(tx, context, invoices)
+    has_tax_status = bool(issuer.vat_id or issuer.tax_number or invoices.exemption_reason)
+    return {
+        "products": catalog.get_member(context.member_id)["listings"] > 0,
+        "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).methods),
+        "payment": bool(load_payment_methods(tx)),
+        "invoices": has_tax_status and all((issuer.name, issuer.address, issuer.city, issuer.country)),
+        "legal": all(load_legal_page(tx, page) for page in LegalPage),
+        "address": is_publicly_reachable(tx, report),
+        "backup": node.backups.failure is None and bool(node.backups.list_backups()),
+    }
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the checklist's route."""
+
+    async def hide_checklist(_request: web.Request, _form: Form) -> web.StreamResponse:
+        """Hide the setup checklist."""
+        await admin.node.write(lambda tx: tx.meta.set(HIDDEN_KEY, b"1"))
+        return see_other("/admin")
+
+    yield admin.form_route("/admin/checklist/hide", hide_checklist, Permission.SETTINGS_WRITE)
