@@ -66,6 +66,7 @@ IMPORT_NAMES = {
     "opening-hours-py": "opening_hours",
     "markdown-it-py": "markdown_it",
     "mt-940": "mt940",
+    "zxing-cpp": "zxingcpp",
 }
 SQL = re.compile(
     r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S

@@ -50,6 +50,10 @@ class ShutdownController:
             loop.add_signal_handler(signum, self.stop)
         loop.add_signal_handler(signal.SIGUSR2, self.restart)
 
+    async def wait_for_request(self) -> None:
+        """Wait for a stop or restart request."""
+        await self._requested.wait()
+
     async def wait(self, node: NodeRuntime) -> None:
         """Wait for a stop or restart request. If the node fails instead, raise the cause."""
         assert node.failed is not None

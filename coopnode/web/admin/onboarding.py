@@ -58,7 +58,7 @@ def get_checklist(
     has_tax_status = bool(issuer.vat_id or issuer.tax_number or invoices.exemption_reason)
     return {
         "products": catalog.get_member(context.member_id)["listings"] > 0,
-        "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).methods),
+        "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods),
         "payment": bool(load_payment_methods(tx)),
         "invoices": has_tax_status and all((issuer.name, issuer.address, issuer.city, issuer.country)),
         "legal": all(load_legal_page(tx, page) for page in LegalPage),

@@ -6,7 +6,7 @@ Pages load no third-party resources and work without JavaScript. All user-suppli
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from importlib import resources
@@ -195,6 +195,15 @@ async def render_page(
     response = await node.read(render)
     if cacheable:
         response[CACHEABLE_AGES_KEY] = ()
+    return response
+
+
+def render_standalone_page(
+    request: web.Request, template: str, values: Mapping[str, object], *, status: int = 200
+) -> web.Response:
+    """Render a setup page, which needs neither the database nor a co-op."""
+    response = _render_html(PageVisitor(request.path), status, template, **values)
+    response.headers["Cache-Control"] = "no-store"
     return response
 
 

@@ -58,6 +58,11 @@ def create_routes(
     yield from guide_pages.create_routes(node, cache)
     yield from legal_pages.create_routes(node, cache)
     yield from routes.create_routes(node, cache, shopping)
+    yield from create_static_routes()
+
+
+def create_static_routes() -> Iterator[web.RouteDef]:
+    """Return the routes that every page needs and that need no node."""
     yield web.get("/language/{language}", set_language)
     for name in STATIC_FILES:
         yield web.get(f"/static/{name}", _serve_static_file)
