@@ -38,11 +38,15 @@ def parse_setting(name: str, text: str) -> SettingValue:
     text = " ".join(text.split())
     if isinstance(setting.default, bool):
         if text.lower() not in _BOOLEANS:
-            raise InvalidInputError(Message("Enter true or false, not '{text}'.", text=truncate_input(text)), field=name)
+            raise InvalidInputError(
+                Message("Enter true or false, not '{text}'.", text=truncate_input(text)), field=name
+            )
         return _BOOLEANS[text.lower()]
     if isinstance(setting.default, int):
         if not re.fullmatch("[0-9]{1,15}", text):
-            raise InvalidInputError(Message("Enter a whole number, not '{text}'.", text=truncate_input(text)), field=name)
+            raise InvalidInputError(
+                Message("Enter a whole number, not '{text}'.", text=truncate_input(text)), field=name
+            )
         return int(text)
     return _parse_currency(text) if name == "currency" else text
 
@@ -51,7 +55,9 @@ def _parse_currency(text: str) -> str:
     from babel.numbers import is_currency  # imported on first use to keep startup fast
 
     if not is_currency(text.upper()):
-        raise InvalidInputError(Message("'{text}' is not a currency code, such as EUR.", text=truncate_input(text)), field="currency")
+        raise InvalidInputError(
+            Message("'{text}' is not a currency code, such as EUR.", text=truncate_input(text)), field="currency"
+        )
     return text.upper()
 
 
@@ -69,7 +75,9 @@ def validate_changes(path: Path, changes: Mapping[str, SettingValue]) -> NodeCon
     for name in changes:
         if config.is_set_by_environment(name):
             variable = config.ENV_PREFIX + name.upper()
-            raise InvalidInputError(Message("This is set by {variable}. Change it there.", variable=variable), field=name)
+            raise InvalidInputError(
+                Message("This is set by {variable}. Change it there.", variable=variable), field=name
+            )
     try:
         return config.load_config(path, changes)
     except NodeError as error:

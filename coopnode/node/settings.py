@@ -170,7 +170,9 @@ def _check_smtp_server(config: NodeConfig, *, has_new_password: bool) -> None:
     if not config.smtp_server:
         return
     if config.smtp_password and not has_new_password:  # or the stored password could be sent to anyone's server
-        raise InvalidInputError(Message("Enter the password again, because the server has changed."), field="smtp_password")
+        raise InvalidInputError(
+            Message("Enter the password again, because the server has changed."), field="smtp_password"
+        )
     if config.hosting_url and parse_smtp_server(config).is_local:
         raise InvalidInputError(Message("A hosted shop must use a mail server on the internet."), field="smtp_server")
 
@@ -183,7 +185,9 @@ def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str,
         )
         raise InvalidInputError(reason, field="requests_per_minute")
     if "public_url" in changes and config.hosting_url:
-        raise InvalidInputError(Message("Enter the address without a path, such as https://shop.example."), field="public_url")
+        raise InvalidInputError(
+            Message("Enter the address without a path, such as https://shop.example."), field="public_url"
+        )
     if changes.keys().isdisjoint(("host", "port")):
         return
     try:
@@ -197,4 +201,6 @@ def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str,
         if getattr(error, "errno", None) in (errno.EADDRINUSE, errno.EACCES):
             reason = Message("Port {port} is in use or not permitted. Choose another one.", port=config.port)
             raise InvalidInputError(reason, field="port") from error
-        raise InvalidInputError(Message("{host} is not an IP address of this machine.", host=config.host), field="host") from error
+        raise InvalidInputError(
+            Message("{host} is not an IP address of this machine.", host=config.host), field="host"
+        ) from error

@@ -160,5 +160,7 @@ def _print_findings(
         output.print_line("Problems found. See the suggested fixes above.")
     elif is_disconnected:
         output.print_line("This node is not connected to any other member. Check again once it has run for a minute.")
+    elif any(finding.component == "reachability" for finding in findings):
+        output.print_line("The node works, but buyers or members elsewhere cannot reach it. See the notes above.")
     else:
         output.print_line("No problems found.")

@@ -18,6 +18,8 @@ PeerAccessState = Literal["direct", "local", "relayed", "hosted", "unreachable",
 """`local` means directly, but only from this machine or its local network."""
 BuyerAccessState = Literal["https", "http", "local", "other_sites"]
 """Whether the node's own site is public, with or without HTTPS. If not, buyers use the other members' sites."""
+LIMITED_STATES = frozenset({"local", "unreachable", "other_sites"})
+"""The states of peer and buyer access in which the node cannot be reached from the internet."""
 
 
 class ConnectivityFinding(Struct, frozen=True):

@@ -15,6 +15,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.node.connectivity import findings
 from coopnode.node.connectivity.models import (
+    LIMITED_STATES,
     BuyerAccess,
     ConnectionState,
     ConnectivityFinding,
@@ -39,8 +40,6 @@ from coopnode.storage import StorageError, Transaction
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
 
-LIMITED_STATES = frozenset({"local", "unreachable", "other_sites"})
-"""The states of peer and buyer access in which the node cannot be reached from the internet."""
 SINCE_KEY_PREFIX = "unreachable_since:"
 """Prefix of the keys in `meta` that hold when such a state began."""
 TRACK_INTERVAL_S = 30.0
@@ -153,7 +152,9 @@ def _add_start_time(tx: Transaction, finding: ConnectivityFinding) -> Connectivi
     since_ms = _load_time(tx, SINCE_KEY_PREFIX + finding.topic) if finding.code in LIMITED_STATES else 0
     if not since_ms:
         return finding
-    return replace(finding, text=Message("{text} This has been the case since {time:datetime}.", text=finding.text, time=since_ms))
+    return replace(
+        finding, text=Message("{text} This has been the case since {time:datetime}.", text=finding.text, time=since_ms)
+    )
 
 
 def _get_connections(context: NodeContext, snapshot: NetworkSnapshot, catalog: CatalogReader) -> MemberConnections:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
-from coopnode.node.connectivity.models import ConnectivityFinding
+from coopnode.node.connectivity.models import LIMITED_STATES, ConnectivityFinding
 from coopnode.node.liveness.models import LivenessFinding
 
 
@@ -44,7 +44,8 @@ def note_result(component: str, message: str, advice: str = "") -> CheckResult:
 
 def connectivity_result(finding: ConnectivityFinding) -> CheckResult:
     """Return a finding of the connectivity report as a result."""
-    return CheckResult("connectivity", CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))
+    component = "reachability" if finding.code in LIMITED_STATES else "connectivity"
+    return CheckResult(component, CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))
 
 
 def liveness_result(finding: LivenessFinding) -> CheckResult:

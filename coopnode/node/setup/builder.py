@@ -91,7 +91,9 @@ class NodeBuilder:
             try:
                 sheet = context.write(recover_keys, context, request, names)
             except NodeError as error:  # a conflict means that the key does not match; the rest is about the name
-                raise InvalidInputError(error.message, field="recovery_key" if error.status == 409 else "member") from error
+                raise InvalidInputError(
+                    error.message, field="recovery_key" if error.status == 409 else "member"
+                ) from error
         config_module.update_settings(self._staging.config, {"name": sheet.name})
         self._set_sheet(RecoverySheet(sheet.name, sheet.member, sheet.recovery_key, sheet.coop, sheet.coop_id))
 
@@ -102,7 +104,9 @@ class NodeBuilder:
             try:
                 backup.restore_backup(file, passphrase, self._staging, self.env)
             except keystore.WrongPassphraseError as error:
-                raise InvalidInputError("The passphrase is wrong, or the file is damaged.", field="passphrase") from error
+                raise InvalidInputError(
+                    "The passphrase is wrong, or the file is damaged.", field="passphrase"
+                ) from error
             except (NodeError, StorageError) as error:
                 raise InvalidInputError("This file is not a complete coopnode backup.", field="backup") from error
             try:
@@ -161,7 +165,9 @@ class NodeBuilder:
             recovery_key = keystore.format_recovery_key(seed)
             self.draft.keys = DraftKeys(keys.signing_seed, keys.rotation_seed, keys.identity_log, recovery_key)
             self.save_draft()
-        keys = keystore.MemberKeys(self.draft.keys.signing_seed, self.draft.keys.rotation_seed, self.draft.keys.identity_log)
+        keys = keystore.MemberKeys(
+            self.draft.keys.signing_seed, self.draft.keys.rotation_seed, self.draft.keys.identity_log
+        )
         with self._prepare():
             if self.data_dir.config.exists():
                 shutil.copy(self.data_dir.config, self._staging.config)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from urllib.parse import urlsplit
 
 from aiohttp import web
 from markupsafe import Markup
@@ -53,7 +52,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "selected": request.query.get("qr", ""),
             "render_qr": lambda link: Markup(render_qr_svg(link)),  # noqa: S704  # contains only paths
         }
-        return await admin.render_page(request, "admin/invitations.html", lambda *_: page, status=400 if errors else 200)
+        return await admin.render_page(
+            request, "admin/invitations.html", lambda *_: page, status=400 if errors else 200
+        )
 
     async def create_invitation(request: web.Request, form: Form) -> web.StreamResponse:
         """Create an invitation."""

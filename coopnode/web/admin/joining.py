@@ -79,7 +79,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
         context, membership = node.context, node.context.membership
-        page = {"form": form, "errors": errors, "form_token": admin_sessions.get_csrf_token(admin.get_session_token(request))}
+        page = {
+            "form": form,
+            "errors": errors,
+            "form_token": admin_sessions.get_csrf_token(admin.get_session_token(request)),
+        }
         status = 400 if errors else 200
         if membership is None:
             return templates.render_standalone_page(request, "setup/coop.html", page | {"step": ""}, status=status)
@@ -89,7 +93,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "coop_name": membership.roster.name,
             "is_applicant": is_applicant,
             "is_by_vote": parameters.get_choice_parameter(membership.roster.policy, "admission") == "vote",
-            "problem": join.find_invitation_problem(context, parse_invitation(text), membership.roster) if text and is_applicant else None,
+            "problem": join.find_invitation_problem(context, parse_invitation(text), membership.roster)
+            if text and is_applicant
+            else None,
             "is_changing": bool(errors) or "change" in request.query,
         }
         return templates.render_standalone_page(request, "setup/admission.html", page | waiting, status=status)

@@ -95,7 +95,9 @@ class SettingsPage:
             **extra,
         }
         template = f"admin/settings/{self.name}.html"
-        return await self.admin.render_page(request, template, lambda _tx, _catalog: page, status=400 if errors else 200)
+        return await self.admin.render_page(
+            request, template, lambda _tx, _catalog: page, status=400 if errors else 200
+        )
 
     async def _load_status(self) -> Json:
         node = self.admin.node
