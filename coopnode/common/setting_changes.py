@@ -27,10 +27,10 @@ def get_definition(name: str) -> SettingDefinition:
 
 
 def parse_setting(name: str, text: str) -> SettingValue:
-    """Convert typed text to a setting's type. List items are separated by semicolons or lines. Raises InvalidInputError."""
+    """Convert text to a setting's type. Semicolons or lines separate list items. Raises InvalidInputError."""
     setting = get_definition(name)
     if len(text) > _MAX_TEXT_LENGTH or not (text if setting.is_secret else "".join(text.split())).isprintable():
-        raise InvalidInputError(Message("The value is too long or contains control characters."), field=name)
+        raise InvalidInputError("The value is too long or contains control characters.").for_field(name)
     if setting.is_secret:
         return text
     if isinstance(setting.default, tuple):
@@ -38,15 +38,11 @@ def parse_setting(name: str, text: str) -> SettingValue:
     text = " ".join(text.split())
     if isinstance(setting.default, bool):
         if text.lower() not in _BOOLEANS:
-            raise InvalidInputError(
-                Message("Enter true or false, not '{text}'.", text=truncate_input(text)), field=name
-            )
+            raise InvalidInputError("Enter true or false, not '{text}'.", text=truncate_input(text)).for_field(name)
         return _BOOLEANS[text.lower()]
     if isinstance(setting.default, int):
         if not re.fullmatch("[0-9]{1,15}", text):
-            raise InvalidInputError(
-                Message("Enter a whole number, not '{text}'.", text=truncate_input(text)), field=name
-            )
+            raise InvalidInputError("Enter a whole number, not '{text}'.", text=truncate_input(text)).for_field(name)
         return int(text)
     return _parse_currency(text) if name == "currency" else text
 
@@ -55,8 +51,8 @@ def _parse_currency(text: str) -> str:
     from babel.numbers import is_currency  # imported on first use to keep startup fast
 
     if not is_currency(text.upper()):
-        raise InvalidInputError(
-            Message("'{text}' is not a currency code, such as EUR.", text=truncate_input(text)), field="currency"
+        raise InvalidInputError("'{text}' is not a currency code, such as EUR.", text=truncate_input(text)).for_field(
+            "currency"
         )
     return text.upper()
 
@@ -71,19 +67,17 @@ def format_setting(name: str, value: SettingValue) -> str:
 
 
 def validate_changes(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfig:
-    """Return the settings as they would be with `changes`. Raises InvalidInputError for the setting that is at fault."""
+    """Return the settings as they would be with `changes`. Raises InvalidInputError, whose `field` is the cause."""
     for name in changes:
         if config.is_set_by_environment(name):
             variable = config.ENV_PREFIX + name.upper()
-            raise InvalidInputError(
-                Message("This is set by {variable}. Change it there.", variable=variable), field=name
-            )
+            raise InvalidInputError("This is set by {variable}. Change it there.", variable=variable).for_field(name)
     try:
         return config.load_config(path, changes)
     except NodeError as error:
         source = error.message.values.get("setting")
         if not isinstance(source, Message) or source.values.get("name") not in SETTINGS:
-            raise InvalidInputError(error.message, field=next(iter(changes), "")) from error
+            raise InvalidInputError(error.message).for_field(next(iter(changes), "")) from error
         name = str(source.values["name"])
         values = {**error.message.values, "setting": SETTINGS[name].label}
-        raise InvalidInputError(Message(error.message.id, **values), field=name) from error
+        raise InvalidInputError(Message(error.message.id, **values)).for_field(name) from error

@@ -41,5 +41,5 @@ def save_legal_page(tx: Transaction, page: LegalPage, text: str) -> None:
     text = text.replace("\r\n", "\n").strip()
     if len(text) > MAX_LEGAL_PAGE_LENGTH:
         message = Message("The text must not exceed {limit:,} characters.", limit=MAX_LEGAL_PAGE_LENGTH)
-        raise InvalidInputError(message, field=page.value)
+        raise InvalidInputError(message).for_field(page.value)
     tx.meta.set(f"legal_page:{page}", text.encode(errors="replace") or None)

@@ -78,7 +78,7 @@ class SettingsService:
         changes = {name: value for name, value in values.items() if value != getattr(saved, name)}
         for name in changes:
             if reason := self.get_lock_reason(name):
-                raise InvalidInputError(reason, field=name)
+                raise InvalidInputError(reason).for_field(name)
         if not changes:
             return
         config = self._apply_overrides(validate_changes(context.data_dir.config, changes))
@@ -170,11 +170,9 @@ def _check_smtp_server(config: NodeConfig, *, has_new_password: bool) -> None:
     if not config.smtp_server:
         return
     if config.smtp_password and not has_new_password:  # or the stored password could be sent to anyone's server
-        raise InvalidInputError(
-            Message("Enter the password again, because the server has changed."), field="smtp_password"
-        )
+        raise InvalidInputError("Enter the password again, because the server has changed.").for_field("smtp_password")
     if config.hosting_url and parse_smtp_server(config).is_local:
-        raise InvalidInputError(Message("A hosted shop must use a mail server on the internet."), field="smtp_server")
+        raise InvalidInputError("A hosted shop must use a mail server on the internet.").for_field("smtp_server")
 
 
 def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str, SettingValue]) -> None:
@@ -183,10 +181,10 @@ def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str,
         reason = Message(
             "Enter 0 or at least {minimum}, or you could not open this page.", minimum=MIN_REQUESTS_PER_MINUTE
         )
-        raise InvalidInputError(reason, field="requests_per_minute")
+        raise InvalidInputError(reason).for_field("requests_per_minute")
     if "public_url" in changes and config.hosting_url:
-        raise InvalidInputError(
-            Message("Enter the address without a path, such as https://shop.example."), field="public_url"
+        raise InvalidInputError("Enter the address without a path, such as https://shop.example.").for_field(
+            "public_url"
         )
     if changes.keys().isdisjoint(("host", "port")):
         return
@@ -200,7 +198,7 @@ def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str,
     except (OSError, ValueError) as error:
         if getattr(error, "errno", None) in (errno.EADDRINUSE, errno.EACCES):
             reason = Message("Port {port} is in use or not permitted. Choose another one.", port=config.port)
-            raise InvalidInputError(reason, field="port") from error
-        raise InvalidInputError(
-            Message("{host} is not an IP address of this machine.", host=config.host), field="host"
+            raise InvalidInputError(reason).for_field("port") from error
+        raise InvalidInputError("{host} is not an IP address of this machine.", host=config.host).for_field(
+            "host"
         ) from error

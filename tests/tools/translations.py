@@ -68,6 +68,9 @@ ERROR_SOURCES = (
     "coopnode/catalog/barcode_lookup.py",
     "coopnode/common/image_processing.py",
     "coopnode/common/money.py",
+    "coopnode/common/config.py",
+    "coopnode/common/https_config.py",
+    "coopnode/common/setting_changes.py",
     "coopnode/core/own_records.py",
     "coopnode/goal_rooms",
     "coopnode/governance/brands.py",
@@ -86,6 +89,8 @@ ERROR_SOURCES = (
     "coopnode/node/hosting/supervisor.py",
     "coopnode/node/https",
     "coopnode/node/scheduled_backups.py",
+    "coopnode/node/settings.py",
+    "coopnode/node/setup",
     "coopnode/node/succession",
     "coopnode/p2p/join.py",
     "coopnode/sales",
@@ -96,6 +101,7 @@ ERROR_SOURCES = (
     "coopnode/web/middleware",
     "coopnode/web/rendering",
     "coopnode/web/services",
+    "coopnode/web/setup",
     "coopnode/web/shop",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""

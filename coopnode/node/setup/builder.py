@@ -91,8 +91,8 @@ class NodeBuilder:
             try:
                 sheet = context.write(recover_keys, context, request, names)
             except NodeError as error:  # a conflict means that the key does not match; the rest is about the name
-                raise InvalidInputError(
-                    error.message, field="recovery_key" if error.status == 409 else "member"
+                raise InvalidInputError(error.message).for_field(
+                    "recovery_key" if error.status == 409 else "member"
                 ) from error
         config_module.update_settings(self._staging.config, {"name": sheet.name})
         self._set_sheet(RecoverySheet(sheet.name, sheet.member, sheet.recovery_key, sheet.coop, sheet.coop_id))
@@ -104,11 +104,11 @@ class NodeBuilder:
             try:
                 backup.restore_backup(file, passphrase, self._staging, self.env)
             except keystore.WrongPassphraseError as error:
-                raise InvalidInputError(
-                    "The passphrase is wrong, or the file is damaged.", field="passphrase"
+                raise InvalidInputError("The passphrase is wrong, or the file is damaged.").for_field(
+                    "passphrase"
                 ) from error
             except (NodeError, StorageError) as error:
-                raise InvalidInputError("This file is not a complete coopnode backup.", field="backup") from error
+                raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
             try:
                 keystore.load_keys(self._staging.keys, self._passphrase)
             except keystore.WrongPassphraseError as error:
@@ -116,7 +116,7 @@ class NodeBuilder:
                     "The keys in this backup have their own passphrase, which the node needs at every start. Put it "
                     "in COOPNODE_PASSPHRASE, run `coopnode run` again and repeat this step."
                 )
-                raise InvalidInputError(reason, field="backup") from error
+                raise InvalidInputError(reason).for_field("backup") from error
             # A backup directory on the old machine is an arbitrary path on this one.
             kept = ("host", "port", "backup_directory")
             self._update_settings({name: getattr(local, name) for name in kept})
@@ -199,7 +199,7 @@ def _blame(field: str) -> Iterator[None]:
     try:
         yield
     except NodeError as error:
-        raise InvalidInputError(error.message, field=field) from error
+        raise InvalidInputError(error.message).for_field(field) from error
 
 
 def _has_remote_database(data_dir: DataDirectory) -> bool:

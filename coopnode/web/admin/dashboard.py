@@ -26,7 +26,9 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.storefronts.licenses import list_licenses
 from coopnode.sales.storefronts.rpc_schemas import ListLicenses
 from coopnode.storage import Transaction
+from coopnode.web.admin import joining, onboarding
 from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.readiness import READINESS_KEY
 
@@ -40,6 +42,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_dashboard(request: web.Request) -> web.StreamResponse:
         """Show pending tasks and the shop's status."""
+        if joining.is_waiting(node.context):
+            return see_other(joining.PATH)
         report = await connectivity.get_report(node)
         liveness_report = await liveness.get_report(node)
 
@@ -55,6 +59,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,
+                "notices": onboarding.get_node_notices(node),
+                "checklist": onboarding.get_checklist(tx, catalog, node, report),
                 "publication": publication_status.get_publication_status(tx, node.context),
                 "warnings": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],

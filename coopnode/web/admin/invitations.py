@@ -96,5 +96,5 @@ async def _get_warning(node: NodeRuntime, urls: list[str]) -> Message | None:
 def _parse_count(form: Form, name: str, maximum: int) -> int:
     text = form.get(name, "").strip()
     if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= maximum):
-        raise InvalidInputError("Enter a number from 1 to {maximum}.", maximum=maximum, field=name)
+        raise InvalidInputError("Enter a number from 1 to {maximum}.", maximum=maximum).for_field(name)
     return int(text)

@@ -38,7 +38,7 @@ def parse_name(form: Form, field: str) -> str:
     """Return the name of a shop or co-op. Raises InvalidInputError."""
     name = " ".join(form.get(field, "").split())
     if not name or not name.isprintable() or len(name.encode()) > MAX_NAME_BYTES:
-        raise InvalidInputError("Enter a name of at most {limit} characters.", limit=MAX_NAME_BYTES, field=field)
+        raise InvalidInputError("Enter a name of at most {limit} characters.", limit=MAX_NAME_BYTES).for_field(field)
     return name
 
 
@@ -49,9 +49,9 @@ async def read_invitation(request: web.Request, form: Form) -> str:
         try:
             return await asyncio.to_thread(lambda: read_qr_code(upload.file.read()))
         except InvalidInputError as error:
-            raise InvalidInputError(error.message, field="qr") from error
+            raise InvalidInputError(error.message).for_field("qr") from error
     if not form.get("invitation", "").strip():
-        raise InvalidInputError("Paste the invitation link, or choose an image of its QR code.", field="invitation")
+        raise InvalidInputError("Paste the invitation link, or choose an image of its QR code.").for_field("invitation")
     return form["invitation"]
 
 
@@ -60,7 +60,7 @@ async def parse_coop_form(request: web.Request, form: Form) -> CreateCoop | Join
     if form.get("action") == "join":
         return JoinCoop(await read_invitation(request, form))
     if form.get("charter") not in CHARTER_PRESETS:
-        raise InvalidInputError("Choose one of the options.", field="charter")
+        raise InvalidInputError("Choose one of the options.").for_field("charter")
     return CreateCoop(parse_name(form, "coop_name"), form["charter"])
 
 

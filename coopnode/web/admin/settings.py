@@ -138,7 +138,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         results = [result for result in await send_test_notification(admin.node) if result.channel == "email"]
         return await email.render(request, test_results=results)
 
-    async def test_address(request: web.Request, _form: Form) -> web.StreamResponse:
+    async def check_address(request: web.Request, _form: Form) -> web.StreamResponse:
         """Test whether the public address leads to this node."""
         return await address.render(request, test_result=await run_address_test(admin.node))
 
@@ -148,7 +148,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         yield admin.page_route(page.path, page.show, Permission.SECURITY_WRITE)
         yield admin.form_route(page.path, page.save, Permission.SECURITY_WRITE, fresh=True)
     yield admin.form_route(f"{email.path}/test", send_test_email, Permission.SECURITY_WRITE)
-    yield admin.form_route(f"{address.path}/test", test_address, Permission.SECURITY_WRITE)
+    yield admin.form_route(f"{address.path}/test", check_address, Permission.SECURITY_WRITE)
     yield from _create_backup_routes(admin, backups.path)
     yield from _create_restart_routes(admin)
 

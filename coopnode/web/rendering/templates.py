@@ -31,6 +31,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import sponsors
 from coopnode.web.middleware import admin_sessions
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import filters, goal_room_filters, governance_filters, order_filters, treasury_filters
 from coopnode.web.shop import json_ld
 
@@ -158,13 +159,15 @@ async def render_page(
     status: int = 200,
     cacheable: bool = False,
 ) -> web.Response:
-    """Render a template from one database snapshot, or the setup page if there is no co-op yet.
+    """Render a template from one database snapshot, or a placeholder if there is no co-op yet.
 
     Set `cacheable` if the page depends only on the database.
     """
     visitor = get_visitor(request, node)
     membership = node.context.membership
-    if membership is None:
+    if membership is None and request.path.startswith("/admin"):
+        return see_other("/admin/coop")
+    if membership is None and not request.path.startswith("/login"):
         return _render_html(visitor, 200, "no_coop.html", node=node.context.config.name)
 
     def render(tx: Transaction) -> web.Response:
@@ -172,7 +175,7 @@ async def render_page(
         # Member prices are confidential, so they are loaded only for a logged-in member.
         catalog = CatalogReader(tx, node.context, cache, MemberPrices(tx, node.context) if is_logged_in else None)
         common = {
-            "coop": membership.roster.name,
+            "coop": node.context.config.name if membership is None else membership.roster.name,
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "request_path": request.path,
@@ -181,7 +184,7 @@ async def render_page(
             "alerts": get_alerts(tx, node.context, is_public=not is_logged_in),
             "cut_off_since_ms": catalog.version.cut_off_since_ms,
             "images": node.context.config.images,
-            "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
+            "sponsor": membership and sponsors.get_current_sponsor(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
             "can": lambda name: bool(Permission(name)) and is_logged_in,
             "orders_waiting": tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)) if is_logged_in else 0,
