@@ -154,16 +154,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]:
-    scheduler = admin.node.backups
-
     async def back_up(_request: web.Request, _form: Form) -> web.StreamResponse:
         """Create a backup now. The page shows why if it fails."""
-        await scheduler.back_up()
-        return see_other(path) if scheduler.failure else see_other(path, done="backup_created")
+        await admin.node.backups.back_up()
+        return see_other(path) if admin.node.backups.failure else see_other(path, done="backup_created")
 
     async def download_backup(request: web.Request, form: Form) -> web.StreamResponse:
         """Download a backup, which contains the keys."""
-        file = (await asyncio.to_thread(scheduler.get_backup, form.get("name", ""))).path
+        file = (await asyncio.to_thread(admin.node.backups.get_backup, form.get("name", ""))).path
         disposition = f'attachment; filename="{file.name}"'
         return web.FileResponse(
             file, headers={hdrs.CONTENT_TYPE: "application/octet-stream", hdrs.CONTENT_DISPOSITION: disposition}

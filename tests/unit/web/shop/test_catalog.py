@@ -294,7 +294,7 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
         for path in ("/", "/?q=x", "/members", "/votes", "/about", "/policy", "/minutes"):
             page = parse_page(await node.get(path))
             assert "is not part of a co-op yet" in page.text
-            assert "coopnode coop create" in page.text
+            assert "log in to create or join a co-op" in page.text
             assert "coopnode coop join INVITATION" in page.text
             assert "Solo & Co" in page.text
 
