@@ -33,8 +33,8 @@ class Permission(StrEnum):
     TREASURY_WRITE = "treasury:write"
     GOVERNANCE_READ = "governance:read"
     GOVERNANCE_VOTE = "governance:vote"
-    """Speak for the business in the co-op: vote, propose, second, comment, nominate, invite, give a proxy, act in an
-    office. No role has it; it is granted to each user separately."""
+    """Speak for the business in the co-op: vote, propose, second, comment, nominate, invite, give a proxy, resign from
+    an office. No role has it; it is granted to each user separately."""
     MODERATION_READ = "moderation:read"
     MODERATION_WRITE = "moderation:write"
     SETTINGS_READ = "settings:read"

@@ -85,6 +85,7 @@ TOPICS = {
     },
     "Administration": {
         "config": CommandEntry("config:config_group", "Show and change this node's settings."),
+        "user": CommandEntry("user:user", "Manage who can log in, and read the audit log."),
         "doctor": CommandEntry("doctor:doctor", "Check this node for problems and suggest fixes."),
         "https": CommandEntry("https:https", "Serve HTTPS with a free certificate that renews itself."),
         "service": CommandEntry("service:service", "Run this node as a systemd service."),

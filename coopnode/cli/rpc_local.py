@@ -12,6 +12,8 @@ from typing import Any
 
 import msgspec
 
+from coopnode.accounts import audit
+from coopnode.accounts.rpc_schemas import AuditOutcome
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
@@ -67,7 +69,14 @@ class LocalRpcClient:
             RecoverKeys: self._recover_keys,
         }
         run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
-        result: ResultT = run(request)
+        operation, outcome = registry.OPERATIONS.get(get_operation_name(type(request))), AuditOutcome.FAILED
+        is_read_only = operation.is_read_only if operation else not isinstance(request, JoinCoop | JoinSuccessor)
+        try:
+            result: ResultT = run(request)
+            outcome = AuditOutcome.OK
+        finally:
+            if event := audit.describe_command(request, outcome, is_read_only=is_read_only):
+                audit.write_event(self._context, event)
         return result
 
     def _join_coop(self, request: JoinCoop) -> JoinResult:

@@ -1,4 +1,4 @@
-"""Periodic background tasks: update the treasury totals and countersign the records of former office holders.
+"""Periodic background tasks: update the treasury totals, countersign former officers' records, trim the audit log.
 
 Work is done in small batches so that it never blocks the writer thread, and is redone if lost in a crash.
 """
@@ -10,6 +10,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import Any, Protocol
 
+from coopnode.accounts import audit
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import countersignatures
@@ -53,6 +54,7 @@ async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Aw
             if since_countersign_s >= COUNTERSIGN_INTERVAL_S:
                 since_countersign_s = 0.0
                 await host.run_action(lambda tx: (None, countersignatures.countersign_ended_terms(tx, context)))
+                await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))
         except StorageUnavailableError:
             raise  # the supervisor retries once there is disk space
         except Exception:  # data from other members must not crash the node

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from coopnode.accounts import audit as audit_log
+from coopnode.accounts import users
 from coopnode.common.errors import NotFoundError
 from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import calendar as room_calendar
@@ -57,6 +59,8 @@ from coopnode.treasury import operations as treasury_operations
 OPERATIONS: Mapping[str, RpcOperation] = {
     operation.name: operation
     for operation in (
+        *users.OPERATIONS,
+        *audit_log.OPERATIONS,
         *room_calendar.OPERATIONS,
         *room_export.OPERATIONS,
         *room_guests.OPERATIONS,

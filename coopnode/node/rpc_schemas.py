@@ -240,10 +240,15 @@ class LoginLink(Struct):
 
     urls: list[str]
     expires_in_minutes: int
+    username: str
 
 
 class CreateLoginLink(RpcRequest[LoginLink], tag="login"):
-    """Create an admin login link."""
+    """Create an admin login link for a user, or else for the owner, who is created if the node has no users."""
+
+    username: str = ""
+    is_invitation: bool = False
+    """Whether the link is sent to someone else, who gets days instead of minutes to open it."""
 
 
 class ChannelTestResult(Struct):

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Concatenate, ParamSpec, TypeVar
 
+from coopnode.accounts import audit
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.replica_config import ReplicaScope
@@ -236,6 +237,10 @@ class NodeRuntime:
         else:
             result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
         return result
+
+    async def record_audit_event(self, event: audit.AuditEvent) -> None:
+        """Append an action that has already happened to the audit log. Never raises StorageError."""
+        await self._run_on_writer(audit.write_event, self.context, event)
 
     async def run_post_commit(
         self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False

@@ -18,6 +18,7 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
+from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.bank_transactions import BankTransactionTable
 from coopnode.storage.tables.blocks import BlockTable
 from coopnode.storage.tables.catalogs import CatalogTable
@@ -43,6 +44,7 @@ from coopnode.storage.tables.sessions import SessionTable
 from coopnode.storage.tables.shopping import ShoppingTable
 from coopnode.storage.tables.storefronts import StorefrontTable
 from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.storage.tables.users import UserTable
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
 P = ParamSpec("P")
@@ -95,7 +97,9 @@ class Transaction:
     peers: PeerTable
     pending_edits: PendingEditTable
     inventory: InventoryTable
+    users: UserTable
     sessions: SessionTable
+    audit_log: AuditLogTable
     shopping: ShoppingTable
     feeds: FeedTable
     reorder_rules: ReorderRuleTable
@@ -281,7 +285,9 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         PeerTable(connection),
         PendingEditTable(connection),
         InventoryTable(connection),
+        UserTable(connection),
         SessionTable(connection),
+        AuditLogTable(connection),
         ShoppingTable(connection),
         FeedTable(connection),
         ReorderRuleTable(connection),

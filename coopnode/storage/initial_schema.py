@@ -191,19 +191,62 @@ CREATE TABLE predecessor_members (
     state_proof BLOB
 ) STRICT;
 
+-- The users of the admin pages.
+CREATE TABLE users (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    username TEXT NOT NULL UNIQUE,
+    role TEXT NOT NULL,
+    can_vote INTEGER NOT NULL,
+    is_disabled INTEGER NOT NULL,
+    password_hash TEXT NOT NULL,
+    totp_secret BLOB NOT NULL,
+    totp_step INTEGER NOT NULL,
+    recovery_codes TEXT NOT NULL,
+    last_login_ms INTEGER NOT NULL
+) STRICT;
+
+-- Users' WebAuthn credentials.
+CREATE TABLE passkeys (
+    credential_id BLOB PRIMARY KEY,
+    user_id INTEGER NOT NULL,
+    hostname TEXT NOT NULL,
+    label TEXT NOT NULL,
+    public_key BLOB NOT NULL,
+    sign_count INTEGER NOT NULL,
+    challenge_ms INTEGER NOT NULL
+) STRICT;
+
 -- Admin sessions.
 CREATE TABLE sessions (
     token_hash BLOB PRIMARY KEY,
+    user_id INTEGER NOT NULL,
     created_ms INTEGER NOT NULL,
     seen_ms INTEGER NOT NULL,
+    fresh_until_ms INTEGER NOT NULL,
     device TEXT NOT NULL
 ) STRICT;
 
 -- One-time admin login links.
 CREATE TABLE login_links (
     token_hash BLOB PRIMARY KEY,
+    user_id INTEGER NOT NULL,
     expires_ms INTEGER NOT NULL
 ) STRICT;
+
+-- Who did what through the admin pages, the command line and the API.
+CREATE TABLE audit_log (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    at_ms INTEGER NOT NULL,
+    channel TEXT NOT NULL,
+    actor TEXT NOT NULL,
+    address TEXT NOT NULL,
+    action TEXT NOT NULL,
+    target TEXT NOT NULL,
+    outcome TEXT NOT NULL,
+    is_sensitive INTEGER NOT NULL
+) STRICT;
+CREATE INDEX audit_log_by_time ON audit_log (at_ms);
+CREATE INDEX audit_log_by_sensitivity ON audit_log (is_sensitive, id);
 
 -- Import feeds and their schedules.
 CREATE TABLE feeds (

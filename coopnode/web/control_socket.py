@@ -17,6 +17,8 @@ import msgpack
 import msgspec
 from aiohttp import web
 
+from coopnode.accounts import audit as audit_log
+from coopnode.accounts.rpc_schemas import AuditOutcome
 from coopnode.catalog import barcode_lookup
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
@@ -45,7 +47,7 @@ from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.rpc_schemas import RenewCertificate
 from coopnode.node.liveness import report as liveness
 from coopnode.node.notifications import scheduler
-from coopnode.node.registry import get_operation
+from coopnode.node.registry import OPERATIONS, get_operation
 from coopnode.node.rpc_schemas import (
     Acknowledgment,
     CreateLoginLink,
@@ -53,7 +55,6 @@ from coopnode.node.rpc_schemas import (
     GetSyncReport,
     InviteTenant,
     ListPeers,
-    LoginLink,
     NodeStatus,
     NotificationTestReport,
     PeerList,
@@ -91,6 +92,11 @@ from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shutdown import ShutdownController
 
 MAX_REQUEST_BYTES = 64 * 1024 * 1024
+_AUDITED_NODE_OPERATIONS = (
+    *(JoinCoop, JoinSuccessor, RunFeed, AcceptFeedChanges, ReportFeedSale, CreateLoginLink, RenewCertificate),
+    *(InviteTenant, StartTenant, StopTenant),
+)
+"""The operations outside the registry that change stored data."""
 
 
 class ControlServer:
@@ -137,7 +143,7 @@ class ControlServer:
             ListPeers: self._list_peers,
             StartSync: self._start_sync,
             GetSyncReport: self._get_sync_report,
-            CreateLoginLink: self._create_login_link,
+            CreateLoginLink: lambda request: admin_sessions.create_login_link(node, request),
             SendTestNotification: self._send_test_notification,
             RenewCertificate: lambda request: node.certificates.renew(force=request.force),
             InviteTenant: self._invite_tenant,
@@ -187,10 +193,17 @@ class ControlServer:
         return _msgpack_response(result, status=200)
 
     async def _dispatch(self, name: str, arguments: dict[str, Any]) -> object:
-        for request_type, node_operation in self._node_operations.items():
-            if get_operation_name(request_type) == name:
-                return await node_operation(parse_request(request_type, arguments))
-        return await self._node.execute(parse_request(get_operation(name).request_type, arguments))
+        request_type = next((known for known in self._node_operations if get_operation_name(known) == name), None)
+        request = parse_request(request_type or get_operation(name).request_type, arguments)
+        operation, outcome = OPERATIONS.get(name), AuditOutcome.FAILED
+        is_read_only = not isinstance(request, _AUDITED_NODE_OPERATIONS) and (not operation or operation.is_read_only)
+        try:
+            result = await self._node_operations.get(type(request), self._node.execute)(request)
+            outcome = AuditOutcome.OK
+        finally:
+            if event := audit_log.describe_command(request, outcome, is_read_only=is_read_only):
+                await self._node.record_audit_event(event)
+        return result
 
     # Operations that need more than a transaction
 
@@ -270,13 +283,6 @@ class ControlServer:
         assert report.peer_access is not None
         result.warning = describe_invitation_problem(report.peer_access, result.warning)
         return result
-
-    async def _create_login_link(self, request: CreateLoginLink) -> LoginLink:
-        """Create an admin login link. Access to this socket already grants full control."""
-        token = await self._node.write(admin_sessions.create_login_token, self._node.context.env)
-        base_urls = dict.fromkeys((self._node.local_url, self._node.context.config.public_url.rstrip("/")))
-        urls = [f"{base_url}/login/{token}" for base_url in base_urls if base_url]
-        return LoginLink(urls, admin_sessions.LOGIN_LINK_TTL_MS // admin_sessions.MINUTE_MS)
 
     async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
         return NotificationTestReport(await scheduler.send_test_notification(self._node))

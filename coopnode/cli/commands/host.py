@@ -163,12 +163,13 @@ def list_tenants(state: CliContext, *, as_json: bool) -> None:
 
 @host.command("login")
 @click.argument("seller")
+@click.option("--user", "username", default="", help="Log in as this user instead of the shop's owner.")
 @json_option
 @with_examples("coopnode host login mill")
 @pass_state
-def print_tenant_login(state: CliContext, seller: str, *, as_json: bool) -> None:
+def print_tenant_login(state: CliContext, seller: str, username: str, *, as_json: bool) -> None:
     """Print a seller's one-time login link, valid ten minutes."""
-    response = _create_login_link(_load_tenants(state).get(seller))
+    response = _create_login_link(_load_tenants(state).get(seller), username)
     if as_json:
         output.print_json(response)
     else:
@@ -403,14 +404,14 @@ def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
     )
 
 
-def _create_login_link(tenant: HostedTenant) -> dict[str, Any]:
+def _create_login_link(tenant: HostedTenant, username: str = "") -> dict[str, Any]:
     from coopnode.node.hosting.tenants import TenantStatus
 
     if tenant.status is not TenantStatus.ACTIVE:
         raise InvalidInputError(
             "The node of '{name}' is {status_label} here.", name=tenant.name, status_label=tenant.status
         )
-    link = _wait_for_tenant(tenant).execute(CreateLoginLink())
+    link = _wait_for_tenant(tenant).execute(CreateLoginLink(username))
     # The first URL is the tenant's own port, which is only reachable from this machine.
     return {"url": link.urls[-1], "expires_in_minutes": link.expires_in_minutes}
 

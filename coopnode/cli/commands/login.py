@@ -6,24 +6,31 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.node.rpc_schemas import CreateLoginLink
+from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 
 
 @click.command()
+@click.argument("username", default="")
 @json_option
-@with_examples("coopnode login")
+@with_examples("coopnode login", "coopnode login ben")
 @pass_state
-def login(state: CliContext, *, as_json: bool) -> None:
+def login(state: CliContext, username: str, *, as_json: bool) -> None:
     """Print a one-time login link for your dashboard.
 
-    The link is valid for ten minutes. The browser stays logged in afterwards.
+    The link is for USERNAME, or else for the owner, and is valid for ten minutes. It also lets a user who has lost
+    their password, phone or passkey set a new one.
     """
-    link = state.execute(CreateLoginLink())
+    link = state.execute(CreateLoginLink(username))
     if as_json:
         output.print_json(link)
-        return
+    else:
+        print_login_link(link)
+
+
+def print_login_link(link: LoginLink) -> None:
+    """Print a login link's URLs, and whom it is for."""
     for url in link.urls:
         output.print_line(url)
-    output.print_note(
-        f"Open it in your browser within {link.expires_in_minutes} minutes. It works once; do not share it."
-    )
+    minutes = link.expires_in_minutes
+    validity = f"{minutes // 60} hours" if minutes > 60 else f"{minutes} minutes"
+    output.print_note(f"Open it in a browser within {validity}. It works once and logs in as '{link.username}'.")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 
 
 @dataclass(frozen=True, slots=True)
@@ -11,8 +11,11 @@ class SessionRow:
     """A logged-in browser session."""
 
     token_hash: bytes
+    user_id: int
     created_at_ms: int
     last_seen_ms: int
+    fresh_until_ms: int
+    """Until when the user may make sensitive changes without authenticating again."""
     device: str
     """The browser's description of itself."""
 
@@ -25,8 +28,7 @@ class SessionTable:
 
     def add(self, session: SessionRow) -> None:
         """Store a new admin login session."""
-        row = (session.token_hash, session.created_at_ms, session.last_seen_ms, session.device)
-        self._connection.execute("INSERT INTO sessions VALUES (?, ?, ?, ?)", row)
+        self._connection.execute("INSERT INTO sessions VALUES (?, ?, ?, ?, ?, ?)", astuple(session))
 
     def get(self, token_hash: bytes) -> SessionRow | None:
         """Return the admin login session with this token hash, even if it has expired, or None."""
@@ -45,6 +47,11 @@ class SessionTable:
         """Delete an admin login session."""
         self._connection.execute("DELETE FROM sessions WHERE token_hash = ?", (token_hash,))
 
+    def delete_for_user(self, user_id: int) -> None:
+        """Delete a user's sessions and login links."""
+        self._connection.execute("DELETE FROM sessions WHERE user_id = ?", (user_id,))
+        self._connection.execute("DELETE FROM login_links WHERE user_id = ?", (user_id,))
+
     def delete_all(self) -> None:
         """Delete all sessions and login links."""
         self._connection.execute("DELETE FROM sessions")
@@ -56,19 +63,19 @@ class SessionTable:
         self._connection.execute("DELETE FROM sessions WHERE created_ms < ? OR seen_ms < ?", cutoffs)
         self._connection.execute("DELETE FROM login_links WHERE expires_ms < ?", (now_ms,))
 
-    def add_login_link(self, token_hash: bytes, expires_at_ms: int) -> None:
+    def add_login_link(self, token_hash: bytes, user_id: int, expires_at_ms: int) -> None:
         """Store a one-time login link."""
-        self._connection.execute("INSERT INTO login_links VALUES (?, ?)", (token_hash, expires_at_ms))
+        self._connection.execute("INSERT INTO login_links VALUES (?, ?, ?)", (token_hash, user_id, expires_at_ms))
 
-    def is_login_link_valid(self, token_hash: bytes, now_ms: int) -> bool:
-        """Return whether a login link is unused and unexpired."""
+    def find_login_link(self, token_hash: bytes, now_ms: int) -> int | None:
+        """Return the ID of a login link's user, or None if the link is used or expired."""
         row = self._connection.execute(
-            "SELECT 1 FROM login_links WHERE token_hash = ? AND expires_ms >= ?", (token_hash, now_ms)
+            "SELECT user_id FROM login_links WHERE token_hash = ? AND expires_ms >= ?", (token_hash, now_ms)
         ).fetchone()
-        return row is not None
+        return None if row is None else int(row[0])
 
-    def consume_login_link(self, token_hash: bytes, now_ms: int) -> bool:
-        """Delete a login link and return whether it was valid."""
-        is_valid = self.is_login_link_valid(token_hash, now_ms)
+    def consume_login_link(self, token_hash: bytes, now_ms: int) -> int | None:
+        """Like `find_login_link`, and delete the link."""
+        user_id = self.find_login_link(token_hash, now_ms)
         self._connection.execute("DELETE FROM login_links WHERE token_hash = ?", (token_hash,))
-        return is_valid
+        return user_id

@@ -1,50 +1,86 @@
-"""Authentication and shared helpers for admin pages.
+"""Access control and shared helpers for admin pages.
 
-Every admin route is registered through `page_route` or `form_route`, which apply the session, host and CSRF checks.
+Every admin route is registered through `page_route`, `form_route` or `upload_route`. They check the host, session,
+permission and CSRF token, ask for fresh authentication, and write the audit log.
 """
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from urllib.parse import urlsplit
 
-from aiohttp import web
+import msgspec
+from aiohttp import hdrs, web
 
+from coopnode.accounts import audit, passkeys
 from coopnode.accounts.permissions import Permission
+from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
+from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
+from coopnode.core import keystore
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserRow
 from coopnode.web.middleware import admin_sessions, csrf
+from coopnode.web.middleware.admin_sessions import UserSession
+from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
+CONFIRM_PATH = "/admin/confirm"
+SAVED_FORM_FIELD = "saved_form"
+"""Carries a submitted form, encrypted, through the page that asks the user to authenticate again."""
+
+
+@dataclass(slots=True)
+class _AdminRequest:
+    """What an admin route knows about its request."""
+
+    current: UserSession
+    is_sensitive: bool = False
+
+
+_STATE_KEY = web.RequestKey("admin", _AdminRequest)
+
+
+class _StaleAuthenticationError(Exception):
+    """The user must authenticate again. Not a NodeError, which handlers catch."""
+
+
+class _PermissionDeniedError(Exception):
+    """The user lacks a permission. Not a NodeError, which handlers catch."""
 
 
 class AdminAuth:
-    """Requires a login for admin routes and renders their pages."""
+    """Controls access to admin routes and renders their pages."""
 
     def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
         self.node = node
         self.cache = cache
 
-    # Access control
+    # Routes
 
     def page_route(
         self, path: str, handler: PageHandler, permission: Permission, *, fresh: bool = False
     ) -> web.RouteDef:
-        """Return a GET route that requires *permission*, and with *fresh* a recent authentication."""
+        """Return a GET route that requires *permission*. For *fresh*, see `require_fresh`. Downloads are audited."""
 
         async def handle(request: web.Request) -> web.StreamResponse:
             csrf.check_host(request, self.node.context.config.public_url)
-            if not await self.is_logged_in(request):
+            current = await self._find_session(request)
+            if current is None:
                 return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
-            self.require(request, permission)
-            return _mark_no_store(await handler(request))
+            request[_STATE_KEY] = _AdminRequest(current)
+            return await self._run(request, None, partial(handler, request), permission, fresh=fresh)
 
         handle.__doc__ = handler.__doc__
         return web.get(path, handle)
@@ -60,18 +96,20 @@ class AdminAuth:
     ) -> web.RouteDef:
         """Return a POST route that requires *permission* and a valid CSRF token, and that writes the audit log.
 
-        With *fresh*, the user must have authenticated recently and the owner is notified. *max_bytes* allows a larger
-        form.
+        For *fresh*, see `require_fresh`. *max_bytes* allows a larger form.
         """
 
         async def handle(request: web.Request) -> web.StreamResponse:
-            await self.require_login(request)
-            self.require(request, permission)
-            if max_bytes is not None:
+            is_permitted = (await self.require_login(request)).can(permission)
+            if max_bytes is not None and is_permitted:
                 request = request.clone(client_max_size=max_bytes)
             form = await read_form(request)
+            # Checked again because a client can hold back the body until its user has been removed.
+            request[_STATE_KEY] = _AdminRequest(await self.require_login(request))
             csrf.check_csrf_token(self.get_session_token(request), form)
-            return _mark_no_store(await handler(request, form))
+            if SAVED_FORM_FIELD in form and path != CONFIRM_PATH:
+                form = self._restore_form(request, form[SAVED_FORM_FIELD])
+            return await self._run(request, form, partial(handler, request, form), permission, fresh=fresh)
 
         handle.__doc__ = handler.__doc__
         return web.post(path, handle)
@@ -79,58 +117,204 @@ class AdminAuth:
     def upload_route(
         self, path: str, handler: PageHandler, permission: Permission, *, fresh: bool = False
     ) -> web.RouteDef:
-        """Like `form_route`, for a handler that streams the body and therefore checks the CSRF token itself."""
+        """Like `form_route`, for a handler that streams the body and therefore checks the CSRF token itself.
+
+        An upload is not kept while the user authenticates again, so make the page with the form `fresh` too.
+        """
 
         async def handle(request: web.Request) -> web.StreamResponse:
-            await self.require_login(request)
-            self.require(request, permission)
-            return _mark_no_store(await handler(request))
+            request[_STATE_KEY] = _AdminRequest(await self.require_login(request))
+            return await self._run(request, None, partial(handler, request), permission, fresh=fresh)
 
         handle.__doc__ = handler.__doc__
         return web.post(path, handle)
 
+    async def _run(
+        self,
+        request: web.Request,
+        form: Form | None,
+        call: partial[Awaitable[web.StreamResponse]],
+        permission: Permission,
+        *,
+        fresh: bool,
+    ) -> web.StreamResponse:
+        """Run a handler if the user may, and record the outcome."""
+        state, is_post = request[_STATE_KEY], request.method == "POST"
+        outcome, is_audited = AuditOutcome.FAILED, is_post and request.path != CONFIRM_PATH
+        try:
+            self.require(request, permission)
+            if fresh:
+                self.require_fresh(request)
+            response = await call()
+            if response.status < 400:
+                outcome = AuditOutcome.OK
+            is_audited |= state.is_sensitive or response.headers.get(hdrs.CONTENT_DISPOSITION, "").startswith("attach")
+        except _PermissionDeniedError:
+            outcome, is_audited = AuditOutcome.DENIED, True
+            raise permission_denied_error() from None
+        except _StaleAuthenticationError:
+            is_audited = False
+            next_path = request.rel_url.raw_path_qs if form is not None or not is_post else "/admin"
+            response = await self.render_confirmation(request, next_path, self._save_form(request, form))
+        finally:
+            if is_audited:
+                action = f"{call.func.__module__.rpartition('.')[2]}.{getattr(call.func, '__name__', 'submit')}"
+                await self._record(request, state, action, audit.describe_target(form or {}, request.path), outcome)
+        return _mark_no_store(response)
+
+    async def _record(
+        self, request: web.Request, state: _AdminRequest, action: str, target: str, outcome: AuditOutcome
+    ) -> None:
+        username, address = state.current.user.username, get_client_address(request)
+        await self.node.record_audit_event(
+            audit.AuditEvent(AuditChannel.WEB, username, action, target, outcome, state.is_sensitive, address)
+        )
+
+    # Checks inside the handler of an admin route
+
+    def get_user(self, request: web.Request) -> UserRow:
+        """Return the logged-in user."""
+        return request[_STATE_KEY].current.user
+
     def can(self, request: web.Request, permission: Permission) -> bool:
-        """Return whether the user of an admin route has a permission. Templates have `can("orders:read")`."""
-        return True
+        """Return whether the user has a permission. Templates have `can("orders:read")`."""
+        return request[_STATE_KEY].current.can(permission)
 
     def require(self, request: web.Request, permission: Permission) -> None:
-        """Raise NodeError (403) unless the user of an admin route has a permission beyond the route's own."""
+        """End the request with 403 unless the user has a permission beyond the route's own."""
         if not self.can(request, permission):
-            raise NodeError("Your role does not allow this. Ask the shop's owner.", status=403, code="forbidden")
+            raise _PermissionDeniedError
 
-    async def require_login(self, request: web.Request) -> None:
+    def require_fresh(self, request: web.Request) -> None:
+        """Mark the request as sensitive, so that the owner is notified if it succeeds. Call it before any change.
+
+        Unless the user has authenticated in the last minutes, this ends the request with a page that asks them to. The
+        request is then repeated with the same form.
+        """
+        state = request[_STATE_KEY]
+        if self.node.context.env.now_ms() >= state.current.session.fresh_until_ms:
+            raise _StaleAuthenticationError
+        state.is_sensitive = True
+
+    # Checks for pages outside /admin
+
+    async def is_allowed(self, request: web.Request, permission: Permission) -> bool:
+        """Return whether the visitor is logged in and has a permission."""
+        current = await self._find_session(request)
+        return current is not None and current.can(permission)
+
+    async def require_login(self, request: web.Request) -> UserSession:
         """Raise NodeError unless the request has a valid Host, Origin and session. Does not check the CSRF token."""
         csrf.check_host(request, self.node.context.config.public_url)
         csrf.check_origin(request, self.node.context.config.public_url)
-        if not await self.is_logged_in(request):
-            raise NodeError("Your session has expired. Log in and try again.", status=401, code="login_required")
+        current = await self._find_session(request)
+        if current is None:
+            raise admin_sessions.session_expired_error()
+        return current
 
-    async def is_authorized_form(self, request: web.Request, csrf_token: str) -> bool:
-        """Return whether a public form was submitted by the logged-in member with a valid CSRF token."""
+    async def require_form(self, request: web.Request, csrf_token: str, permission: Permission) -> None:
+        """Raise NodeError unless a public form comes from a user with a permission and has a valid CSRF token."""
+        if not (await self.require_login(request)).can(permission):
+            raise permission_denied_error()
+        csrf.check_csrf_token(self.get_session_token(request), {csrf.CSRF_FIELD: csrf_token})
+
+    async def is_authorized_form(self, request: web.Request, csrf_token: str, permission: Permission) -> bool:
+        """Return whether `require_form` passes."""
         try:
-            await self.require_login(request)
-            csrf.check_csrf_token(self.get_session_token(request), {csrf.CSRF_FIELD: csrf_token})
+            await self.require_form(request, csrf_token, permission)
         except NodeError:
             return False
         return True
+
+    async def record_action(self, request: web.Request, action: str, target: str = "") -> None:
+        """Record in the audit log that the logged-in user did something for the business on a public page."""
+        if current := await self._find_session(request):
+            await self._record(request, _AdminRequest(current), action, target, AuditOutcome.OK)
+
+    async def get_buyer_id(self, request: web.Request) -> bytes | None:
+        """Return the member's ID if the visitor buys for it, or None. Shopping pages then exclude its listings."""
+        return self.node.context.member_id if await self.is_allowed(request, Permission.PURCHASING_WRITE) else None
+
+    # Sessions
 
     def get_session_token(self, request: web.Request) -> str:
         """Return the session cookie's value."""
         return templates.get_visitor(request, self.node).session_token
 
-    async def is_logged_in(self, request: web.Request) -> bool:
-        """Return whether the request has a valid session, and periodically update its last-seen time."""
-        token, now_ms = self.get_session_token(request), self.node.context.env.now_ms()
-        session = await self.node.read(admin_sessions.find_session, token, now_ms) if token else None
-        if session is not None and now_ms - session.last_seen_ms > admin_sessions.LAST_SEEN_INTERVAL_MS:
-            await self.node.write(lambda tx: tx.sessions.touch(session.token_hash, now_ms))
-        return session is not None
+    def use_session_token(self, request: web.Request, token: str) -> None:
+        """Use a replaced session token for the rest of this request."""
+        request[templates.SESSION_TOKEN_KEY] = token
 
-    async def get_buyer_id(self, request: web.Request) -> bytes | None:
-        """Return the logged-in member's ID, or None for a guest. Shopping pages use it to exclude the member's
-        listings.
-        """
-        return self.node.context.member_id if await self.is_logged_in(request) else None
+    async def start_session(
+        self, request: web.Request, response: web.Response, user: UserRow, *, is_fresh: bool
+    ) -> None:
+        """Log the browser in as an authenticated user, ending the session that it had."""
+        old_token, user_agent = self.get_session_token(request), request.headers.get(hdrs.USER_AGENT, "")
+
+        def start(tx: Transaction) -> str:
+            stored = tx.users.get(user.user_id)
+            if stored is None or stored.is_disabled or stored.password_hash != user.password_hash:  # changed meanwhile
+                raise admin_sessions.session_expired_error()
+            admin_sessions.end_session(tx, old_token)
+            return admin_sessions.create_session(tx, self.node.context.env, user_agent, user, is_fresh=is_fresh)
+
+        self.set_session_cookie(request, response, await self.node.write(start))
+
+    def set_session_cookie(self, request: web.Request, response: web.Response, token: str) -> web.Response:
+        """Set the session cookie on *response* and return it."""
+        set_session_cookie(request, response, self.node.context.member_id, token, self.node.context.config.public_url)
+        return response
+
+    async def _find_session(self, request: web.Request) -> UserSession | None:
+        """Return the request's valid session, and periodically update its last-seen time."""
+        token, now_ms = self.get_session_token(request), self.node.context.env.now_ms()
+        current = await self.node.read(admin_sessions.find_session, token, now_ms) if token else None
+        if current is not None and now_ms - current.session.last_seen_ms > admin_sessions.LAST_SEEN_INTERVAL_MS:
+            await self.node.write(lambda tx: tx.sessions.touch(current.session.token_hash, now_ms))
+        return current
+
+    # Fresh authentication
+
+    async def render_confirmation(
+        self, request: web.Request, next_path: str, saved_form: str, error: NodeError | None = None
+    ) -> web.Response:
+        """Ask the user to authenticate again before the request for *next_path* is repeated."""
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {
+                "next_path": next_path,
+                "saved_form": saved_form,
+                "passkeys": tx.users.list_passkeys(self.get_user(request).user_id),
+                "error_message": i18n.translate_message(error) if error else "",
+                **self.build_credential_context(self.get_session_token(request)),
+            }
+
+        return await self.render_page(request, "admin/confirm.html", build, status=error.status if error else 401)
+
+    def build_credential_context(self, session_token: str) -> Json:
+        """Return the template values for a page that asks for credentials."""
+        challenge = passkeys.create_challenge(self.node.context, get_challenge_purpose(session_token))
+        return {"challenge": challenge.hex(), "tenant_name": _get_tenant_name(self.node.context.config)}
+
+    def _save_form(self, request: web.Request, form: Form | None) -> str:
+        """Encrypt a form for this session and path. It may hold secrets, which pages never send back in the clear."""
+        if form is None:
+            return ""
+        context, label = self.node.context, self._get_form_label(request)
+        data = keystore.encrypt_secret(context.keys, msgspec.json.encode(form), label, context.env.random_bytes)
+        return base64.urlsafe_b64encode(data).decode()
+
+    def _restore_form(self, request: web.Request, saved_form: str) -> Form:
+        try:
+            data, label = base64.urlsafe_b64decode(saved_form), self._get_form_label(request)
+            return msgspec.json.decode(
+                keystore.decrypt_secret(self.node.context.keys, data, label), type=dict[str, str]
+            )
+        except (ValueError, keystore.SecretDecryptionError):
+            raise admin_sessions.session_expired_error() from None
+
+    def _get_form_label(self, request: web.Request) -> str:
+        return f"form {admin_sessions.get_session_id(self.get_session_token(request))} {request.path}"
 
     # Helpers for handlers
 
@@ -152,6 +336,31 @@ class AdminAuth:
         )
         response.headers["Content-Security-Policy"] = templates.ADMIN_CSP
         return response
+
+
+def set_session_cookie(
+    request: web.Request, response: web.Response, member_id: bytes, token: str, public_url: str
+) -> None:
+    """Set the session cookie of the node of *member_id* on a response."""
+    response.set_cookie(
+        admin_sessions.get_session_cookie_name(member_id),
+        token,
+        max_age=admin_sessions.SESSION_MAX_AGE_MS // 1_000,
+        httponly=True,
+        samesite="Strict",
+        secure=csrf.is_https(request, public_url),
+    )
+    _mark_no_store(response)
+
+
+def get_challenge_purpose(session_token: str) -> str:
+    """Return what ties a passkey challenge to a session, or to logging in if the token is empty."""
+    return f"session {admin_sessions.get_session_id(session_token)}"
+
+
+def permission_denied_error() -> NodeError:
+    """Return the error for a user who lacks a permission."""
+    return NodeError("You do not have permission to do this. Ask the shop's owner.", status=403, code="forbidden")
 
 
 def get_flash_message(key: str) -> str:
@@ -176,8 +385,8 @@ def get_flash_message(key: str) -> str:
         "awaiting_block": _("Submitted. The co-op usually records it within seconds."),
         "commented": _("Published to all members."),
         "proposed": _("Proposal submitted. It is now visible to the other members."),
-        "passphrase": _("Passphrase set. You can now use it to log in."),
-        "no_passphrase": _("Passphrase removed. You can now log in only with a link."),
+        "credentials_changed": _("Saved. You have been logged out everywhere else."),
+        "user_changed": _("Saved. The change applies at once."),
         "ended": _("That browser has been logged out."),
         "feed_started": _("Import started. Reload this page to see the result."),
         "reorder_rule_saved": _("Saved. This page will show when stock runs low."),
@@ -215,6 +424,13 @@ async def read_form(request: web.Request) -> Form:
         if isinstance(value, str):
             form[name] = f"{form[name]}\n{value}" if name in form else value
     return form
+
+
+def _get_tenant_name(config: NodeConfig) -> str:
+    """Return the name under which another member hosts this node, taken from its public URL, or "" if not hosted."""
+    parts = urlsplit(config.public_url)
+    name = parts.path.strip("/").rpartition("/")[2] or (parts.hostname or "").partition(".")[0]
+    return name if config.hosting_url else ""
 
 
 def _mark_no_store(response: web.StreamResponse) -> web.StreamResponse:

@@ -51,6 +51,7 @@ _ACTIONS: dict[str, Callable[[Form], RpcRequest[Any]]] = {
     ),
     "collect": _parse_collection,
 }
+_BANK_DETAIL_ACTIONS = ("grant", "setup")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -79,6 +80,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def submit(request: web.Request, form: Form) -> web.StreamResponse:
         """Give or revoke a mandate, request mandates, or collect a month's statements."""
         action = request.match_info["action"]
+        if action in _BANK_DETAIL_ACTIONS:
+            admin.require(request, Permission.BANK_DETAILS_WRITE)
+            admin.require_fresh(request)
         try:
             await admin.node.execute(_ACTIONS[action](form))
         except NodeError as error:

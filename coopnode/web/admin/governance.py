@@ -138,6 +138,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def submit_proposal(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal."""
+        if form.get("payee"):
+            admin.require_fresh(request)
         applications = (await admin.node.execute(ListApplications())).applications
 
         def get_proposal_form(tx: Transaction) -> ProposalForm:

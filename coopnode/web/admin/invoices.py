@@ -36,6 +36,7 @@ TEXT_FIELDS = (
     *InvoiceIssuer.__struct_fields__,
     *("tax_free_eu_sales", "reverse_charge_tag", "account_holder", "iban", "bic", "note", "prefix"),
 )
+BANK_FIELDS = ("account_holder", "iban", "bic")
 CHECKBOX_FIELDS = ("automatic", "tax_free_exports")
 MAX_DAYS_DIGITS = 3
 
@@ -63,6 +64,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def save_settings(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the invoice settings."""
+        stored = await admin.node.execute(GetInvoiceSettings())
+        if any(form.get(name, "").strip() != getattr(stored, name) for name in BANK_FIELDS):
+            admin.require(request, Permission.BANK_DETAILS_WRITE)
+            admin.require_fresh(request)
         days = form.get("payment_days", "").strip() or "0"
         if not (days.isascii() and days.isdigit() and len(days) <= MAX_DAYS_DIGITS):
             return await render(request, form, _("Enter the number of days as a whole number."), 400)
@@ -79,6 +84,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_document(request: web.Request) -> web.StreamResponse:
         """Show an order document such as an invoice, or download it in a `format`. `side` is buyer or seller."""
         order, side = request.match_info["order"], request.query.get("side", "")
+        if request.match_info["kind"] in ("invoice", "credit-note"):
+            admin.require(request, Permission.INVOICES_READ)
         order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
 
         def find_thread_id(tx: Transaction) -> bytes:

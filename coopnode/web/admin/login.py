@@ -1,4 +1,4 @@
-"""Login, logout and session management pages.
+"""Login, logout, and the confirmation that sensitive changes require.
 
 A login link opens a page with a button, so link previews do not consume the token.
 """
@@ -6,93 +6,95 @@ A login link opens a page with a button, so link previews do not consume the tok
 from __future__ import annotations
 
 from collections.abc import Iterator
-from urllib.parse import urlsplit
 
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.auth import CONFIRM_PATH, SAVED_FORM_FIELD, AdminAuth, Form, read_form
+from coopnode.web.admin.authenticator import Authenticator
 from coopnode.web.middleware import admin_sessions, csrf
-from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 
-ADMIN_HOME = "/admin"
+ADMIN_HOME, ACCOUNT_PATH = "/admin", "/admin/account"
+DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the login and session routes."""
+    """Return the login, confirmation and logout routes."""
     node = admin.node
-    throttle = admin_sessions.LoginThrottle()
+    authenticator = Authenticator(node)
 
     async def show_login(request: web.Request) -> web.StreamResponse:
         """Show the login page, or the confirmation button for a login link."""
         csrf.check_host(request, node.context.config.public_url)
-        token = request.match_info.get("token", "")
-        if await admin.is_logged_in(request) and not token:
+        if "token" not in request.match_info and await admin.is_allowed(request, Permission.ADMIN_ACCESS):
             return see_other(ADMIN_HOME)
-        return await render_login(request, token, "")
+        return await render_login(request, {"next": request.query.get("next", "")})
 
-    async def render_login(request: web.Request, token: str, error_message: str, status: int = 200) -> web.Response:
+    async def render_login(request: web.Request, form: Form, error: NodeError | None = None) -> web.Response:
+        token = request.match_info.get("token", "")
+
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            link_user = admin_sessions.find_login_user(tx, token, node.context.env.now_ms()) if token else None
             return {
                 "token": token,
-                "is_valid_token": bool(token)
-                and admin_sessions.is_valid_login_token(tx, token, node.context.env.now_ms()),
-                "has_passphrase": admin_sessions.has_passphrase(tx),
-                "next_path": _get_safe_next_path(request.query.get("next", "")),
-                "error_message": error_message,
-                "tenant_name": _get_tenant_name(node.context.config),
+                "link_username": link_user.username if link_user else "",
+                "form": {"username": form.get("username", "")},
+                "next_path": _get_safe_next_path(form.get("next", "")),
+                "error_message": translate_message(error) if error else "",
                 "is_insecure": _is_insecure_connection(request, node.context.config.public_url),
+                **admin.build_credential_context(""),
             }
 
-        response = await admin.render_page(request, "admin/login.html", build, status=status)
+        response = await admin.render_page(request, "admin/login.html", build, status=error.status if error else 200)
         response.headers["Cache-Control"] = "no-store"
         return response
 
     async def log_in(request: web.Request) -> web.StreamResponse:
-        """Log in with a link token or the passphrase."""
+        """Log in with a link token, a passkey or a password."""
         csrf.check_host(request, node.context.config.public_url)
         csrf.check_origin(request, node.context.config.public_url)
-        form, env = await request.post(), node.context.env
-        user_agent = request.headers.get("User-Agent", "")
-        next_path = _get_safe_next_path(str(form.get("next", "")))
-        link_token = str(form.get("token", ""))
-        if link_token:
-            token = await node.write(admin_sessions.redeem_login_token, env, link_token, user_agent)
-            if token is None:
-                return await render_login(
-                    request,
-                    "",
-                    _("This link has expired or was already used. Run `coopnode login` to get a new one."),
-                    403,
-                )
-            return redirect_with_session(request, token, next_path)
-        throttle.begin_attempt(get_client_key(request), env.now_ms())
-        if not await node.read(admin_sessions.verify_passphrase, str(form.get("passphrase", ""))):
-            return await render_login(request, "", _("Incorrect passphrase."), 403)
-        throttle.record_success(get_client_key(request))
-        return redirect_with_session(
-            request, await node.write(admin_sessions.create_session, env, user_agent), next_path
-        )
-
-    def redirect_with_session(request: web.Request, token: str, next_path: str) -> web.Response:
+        form = await read_form(request)
+        try:
+            login = await authenticator.authenticate(request, form)
+        except NodeError as error:
+            return await render_login(request, form, error)
+        user, next_path = login.user, _get_safe_next_path(form.get("next", ""))
+        if login.method == "link" and next_path == ADMIN_HOME and await node.read(_needs_credentials, user.user_id):
+            next_path = ACCOUNT_PATH
         response = see_other(next_path)
+        # Only a link counts as fresh, since it is how credentials are reset. After any other login, a stolen cookie
+        # is of no use for sensitive changes even in its first minutes.
+        await admin.start_session(request, response, user, is_fresh=login.method == "link")
         response.set_cookie(
-            admin_sessions.get_session_cookie_name(node.context.member_id),
-            token,
-            max_age=admin_sessions.SESSION_MAX_AGE_MS // 1_000,
+            admin_sessions.get_device_cookie_name(node.context.member_id),
+            authenticator.create_device_token(user),
+            max_age=DEVICE_COOKIE_MAX_AGE_S,
+            path="/login",
             httponly=True,
             samesite="Strict",
             secure=csrf.is_https(request, node.context.config.public_url),
         )
-        response.headers["Cache-Control"] = "no-store"
         return response
+
+    async def confirm_identity(request: web.Request, form: Form) -> web.StreamResponse:
+        """Authenticate the user again, then continue with the page or form that asked for it."""
+        token, saved_form = admin.get_session_token(request), form.get(SAVED_FORM_FIELD, "")
+        next_path = _get_safe_next_path(form.get("next", ""))
+        try:
+            await authenticator.authenticate(request, form, token)
+        except NodeError as error:
+            return await admin.render_confirmation(request, next_path, saved_form, error)
+        response = see_other(next_path)
+        if saved_form:
+            response.set_status(307)  # the browser posts this form again, with the new cookie
+        new_token = await node.write(admin_sessions.refresh_session, node.context.env, token)
+        return admin.set_session_cookie(request, response, new_token)
 
     async def log_out(request: web.Request, _form: Form) -> web.StreamResponse:
         """End the current session."""
@@ -101,61 +103,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         response.del_cookie(admin_sessions.get_session_cookie_name(node.context.member_id))
         return response
 
-    async def show_sessions(request: web.Request) -> web.StreamResponse:
-        """Show the active sessions and the passphrase form."""
-        token = admin.get_session_token(request)
-
-        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            now_ms = node.context.env.now_ms()
-            current = admin_sessions.find_session(tx, token, now_ms)
-            rows = [
-                {
-                    "id": session.token_hash.hex(),
-                    "device": _describe_user_agent(session.device),
-                    "idle_s": (now_ms - session.last_seen_ms) // 1_000,
-                    "created_at_ms": session.created_at_ms,
-                    "is_current": session == current,
-                }
-                for session in tx.sessions.list_all()
-            ]
-            return {"sessions": rows, "has_passphrase": admin_sessions.has_passphrase(tx)}
-
-        return await admin.render_page(request, "admin/sessions.html", build)
-
-    async def revoke_session(_request: web.Request, form: Form) -> web.StreamResponse:
-        """End the admin login session that the form field `id` identifies."""
-        try:
-            token_hash = bytes.fromhex(form.get("id", ""))
-        except ValueError:
-            raise NodeError("This session has already ended.") from None
-        await node.write(lambda tx: tx.sessions.delete(token_hash))
-        return see_other("/admin/sessions", done="ended")
-
-    async def set_passphrase(_request: web.Request, form: Form) -> web.StreamResponse:
-        """Set or remove the login passphrase."""
-        passphrase = form.get("passphrase", "")
-        await node.write(admin_sessions.set_passphrase, node.context.env, passphrase)
-        return see_other("/admin/sessions", done="passphrase" if passphrase else "no_passphrase")
-
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
+    yield admin.form_route(CONFIRM_PATH, confirm_identity, Permission.ADMIN_ACCESS)
     yield admin.form_route("/admin/logout", log_out, Permission.ADMIN_ACCESS)
-    yield admin.page_route("/admin/sessions", show_sessions, Permission.ADMIN_ACCESS)
-    yield admin.form_route("/admin/sessions/end", revoke_session, Permission.ADMIN_ACCESS)
-    yield admin.form_route("/admin/passphrase", set_passphrase, Permission.ADMIN_ACCESS)
+
+
+def _needs_credentials(tx: Transaction, user_id: int) -> bool:
+    """Return whether a user depends on links, unless they are the first owner, who can create links themselves."""
+    first, *others = tx.users.list_all()
+    user = next((user for user in others if user.user_id == user_id), first)
+    return user is not first and not user.password_hash and not tx.users.list_passkeys(user_id)
 
 
 def _get_safe_next_path(path: str) -> str:
     """Return the post-login redirect target, restricted to admin and voting pages."""
     return path if path == ADMIN_HOME or path.startswith(("/admin/", "/admin?", "/votes/")) else ADMIN_HOME
-
-
-def _get_tenant_name(config: NodeConfig) -> str:
-    """Return the name under which another member hosts this node, taken from its public URL, or "" if not hosted."""
-    parts = urlsplit(config.public_url)
-    name = parts.path.strip("/").rpartition("/")[2] or (parts.hostname or "").partition(".")[0]
-    return name if config.hosting_url else ""
 
 
 def _is_insecure_connection(request: web.Request, public_url: str) -> bool:
@@ -166,13 +130,3 @@ def _is_insecure_connection(request: web.Request, public_url: str) -> bool:
         and hostname not in ("localhost", "::1")
         and not hostname.startswith("127.")
     )
-
-
-def _describe_user_agent(agent: str) -> str:
-    """Return the browser and operating system named in a User-Agent header."""
-    browsers = ("Edg", "OPR", "Firefox", "Chrome", "Safari")
-    systems = ("Android", "iPhone", "iPad", "Windows", "Mac OS", "Linux")
-    browser = next((marker for marker in browsers if marker in agent), "")
-    system = next((marker for marker in systems if marker in agent), "")
-    browser_name = {"Edg": "Edge", "OPR": "Opera"}.get(browser, browser)
-    return ", ".join(filter(None, (browser_name, system))) or agent[:40] or "?"

@@ -86,6 +86,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
         """Add the event named by `action` to an order."""
         order = request.match_info["order"]
+        side = (await admin.node.execute(GetOrder(order, form.get("side", "")))).side
+        admin.require(request, order_forms.get_required_permission(side, form.get("action", "")))
+        if form.get("action") == OrderEventKind.PAYMENT_LINK:
+            admin.require_fresh(request)
         try:
             version = int(form["version"]) if form.get("version", "").isdecimal() else None
             data = order_forms.parse_event_data(form)

@@ -12,6 +12,7 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin import (
+    account,
     amendments,
     bank,
     dashboard,
@@ -47,6 +48,7 @@ from coopnode.web.admin import (
     tenant_export,
     treasury,
     treasury_statements,
+    users,
 )
 from coopnode.web.admin import shopping as shopping_admin
 from coopnode.web.admin.auth import AdminAuth
@@ -58,6 +60,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     admin = AdminAuth(node, cache)
     for module in (
         login,
+        account,
+        users,
         dashboard,
         orders,
         inventory,

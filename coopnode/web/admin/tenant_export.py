@@ -1,7 +1,7 @@
 """Self-service export that lets a tenant (a seller hosted by another member) move to their own machine.
 
 The tenant's node asks for the archive with a response header, which the host's proxy intercepts. The archive contains
-the member's keys, so a recent login is required in case a browser was left open or stolen.
+the member's keys, so fresh authentication is required in case a browser was left open or stolen.
 """
 
 from __future__ import annotations
@@ -11,13 +11,9 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
-from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.schemas import Json
+from coopnode.common.errors import NotFoundError
 from coopnode.node.hosting import archive_encryption
-from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware import admin_sessions
 
 MOVE_PATH = "/admin/move"
 HOST_COMMAND_HEADER = "Coopnode-Host-Command"
@@ -25,17 +21,11 @@ HOST_COMMAND_HEADER = "Coopnode-Host-Command"
 `CLOSE_COMMAND`.
 """
 EXPORT_COMMAND, CLOSE_COMMAND = "export", "close"
-RECENT_LOGIN_MS = 15 * admin_sessions.MINUTE_MS
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes that let a hosted seller export their data and move to another machine."""
     node = admin.node
-
-    def is_recent_login(tx: Transaction, token: str) -> bool:
-        now_ms = node.context.env.now_ms()
-        session = admin_sessions.find_session(tx, token, now_ms)
-        return session is not None and now_ms - session.created_at_ms < RECENT_LOGIN_MS
 
     def require_tenant() -> None:
         if not node.context.config.hosting_url:
@@ -47,22 +37,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show a hosted seller's export page, with a newly generated code that will encrypt the archive."""
         require_tenant()
         code = archive_encryption.format_code(node.context.env.random_bytes(archive_encryption.CODE_BYTES))
+        return await admin.render_page(request, "admin/tenant_export.html", lambda *_: {"code": code})
 
-        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            return {"code": code, "is_recent_login": is_recent_login(tx, admin.get_session_token(request))}
-
-        return await admin.render_page(request, "admin/tenant_export.html", build)
-
-    async def request_export(request: web.Request, form: Form) -> web.StreamResponse:
-        """Ask the hosting node to send this hosted seller's export archive as a download. Requires a recent login."""
+    async def request_export(_request: web.Request, form: Form) -> web.StreamResponse:
+        """Ask the hosting node to send this hosted seller's export archive as a download."""
         require_tenant()
         code = archive_encryption.format_code(archive_encryption.parse_code(form.get("code", "")))
-        if not await node.read(is_recent_login, admin.get_session_token(request)):
-            raise NodeError(
-                "The export contains your keys. For security, log out and log in again first.",
-                status=403,
-                code="login_required",
-            )
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: f"{EXPORT_COMMAND} {code}"})
 
     async def close_tenant(_request: web.Request, _form: Form) -> web.StreamResponse:

@@ -1,38 +1,53 @@
-"""Admin authentication: one-time login links, sessions and the passphrase.
+"""Admin sessions and one-time login links. Only hashes of tokens are stored.
 
-Only hashes of tokens are stored. Creating a login link requires access to the control socket, and all other access
-derives from a link. The optional passphrase is throttled against guessing; links keep working while it is locked.
+A session token has two parts. The first identifies the browser's session for as long as it lasts, and the CSRF token
+derives from it. The second is replaced when the user authenticates again, which locks out a copy of the cookie without
+invalidating the forms in other tabs.
 """
 
 from __future__ import annotations
 
 import hashlib
 import hmac
-from collections import OrderedDict
+from dataclasses import dataclass, replace
 
+from coopnode.accounts import users
+from coopnode.accounts.permissions import Permission, Role, get_permissions
 from coopnode.common.environment import Environment
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import NodeError
+from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
+from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.storage.tables.sessions import SessionRow
-from coopnode.web.middleware.rate_limit import MAX_TRACKED_CLIENTS
+from coopnode.storage.tables.users import UserRow
 
 MINUTE_MS = 60_000
 DAY_MS = 86_400_000
 LOGIN_LINK_TTL_MS = 10 * MINUTE_MS
 """Validity of a link from `coopnode login`."""
+INVITATION_TTL_MS = 3 * DAY_MS
+"""Validity of the link for a new or reset user."""
+FRESH_MS = 10 * MINUTE_MS
+"""How long after confirming their identity or opening a login link a user may make sensitive changes."""
 SESSION_IDLE_TIMEOUT_MS = 14 * DAY_MS
 """A session expires after this long without use."""
-SESSION_MAX_AGE_MS = 90 * DAY_MS
+SESSION_MAX_AGE_MS = 30 * DAY_MS
 """A session expires after this long in any case."""
 LAST_SEEN_INTERVAL_MS = 10 * MINUTE_MS
 """Granularity of a session's last-seen time."""
-TOKEN_BYTES = 32
-MIN_PASSPHRASE_CHARS, MAX_PASSPHRASE_CHARS = 12, 200
-"""Allowed passphrase length."""
-MAX_FREE_ATTEMPTS = 5
-MAX_LOCKOUT_MS = 15 * MINUTE_MS
-PASSPHRASE_META_KEY = "admin_passphrase"  # noqa: S105 - (a key name)
-SALT_BYTES = 16
+TOKEN_BYTES, SESSION_ID_BYTES = 32, 16
+
+
+@dataclass(frozen=True, slots=True)
+class UserSession:
+    """A valid session with its user, as read for one request."""
+
+    session: SessionRow
+    user: UserRow
+
+    def can(self, permission: Permission) -> bool:
+        """Return whether the user has a permission."""
+        return permission in get_permissions(Role(self.user.role), can_vote=self.user.can_vote)
 
 
 def get_session_cookie_name(member_id: bytes) -> str:
@@ -40,44 +55,106 @@ def get_session_cookie_name(member_id: bytes) -> str:
     return f"coopnode_{member_id.hex()[:12]}"
 
 
-def create_login_token(tx: Transaction, env: Environment) -> str:
-    """Create a single-use login token, valid for `LOGIN_LINK_TTL_MS`."""
+def get_device_cookie_name(member_id: bytes) -> str:
+    """Return the name of the cookie that marks a browser in which a user has logged in before."""
+    return f"device_{member_id.hex()[:12]}"
+
+
+# Login links
+
+
+async def create_login_link(node: NodeRuntime, request: CreateLoginLink) -> LoginLink:
+    """Create a login link. Raises NodeError if the user is unknown or disabled."""
+    ttl_ms = INVITATION_TTL_MS if request.is_invitation else LOGIN_LINK_TTL_MS
+
+    def create(tx: Transaction) -> tuple[str, str]:
+        user = users.require_user(tx, request.username) if request.username else users.ensure_owner(tx)
+        return user.username, create_login_token(tx, node.context.env, user, ttl_ms)
+
+    username, token = await node.write(create)
+    base_urls = dict.fromkeys((node.local_url, node.context.config.public_url.rstrip("/")))
+    return LoginLink([f"{base_url}/login/{token}" for base_url in base_urls if base_url], ttl_ms // MINUTE_MS, username)
+
+
+def create_login_token(
+    tx: Transaction, env: Environment, user: UserRow | None = None, ttl_ms: int = LOGIN_LINK_TTL_MS
+) -> str:
+    """Create a single-use login token for a user, by default the owner. Raises NodeError if they are disabled."""
+    user = user or users.ensure_owner(tx)
+    if user.is_disabled:
+        raise NodeError("The user '{name}' is disabled. Enable them first.", name=user.username)
     token = env.random_bytes(TOKEN_BYTES).hex()
-    tx.sessions.add_login_link(_hash_token(token), env.now_ms() + LOGIN_LINK_TTL_MS)
+    tx.sessions.add_login_link(_hash_token(token), user.user_id, env.now_ms() + ttl_ms)
     return token
 
 
-def is_valid_login_token(tx: Transaction, token: str, now_ms: int) -> bool:
-    """Return whether a login token is valid, without consuming it."""
-    return tx.sessions.is_login_link_valid(_hash_token(token), now_ms)
+def find_login_user(tx: Transaction, token: str, now_ms: int) -> UserRow | None:
+    """Return the user of a valid login token without consuming it, or None."""
+    return _get_enabled_user(tx, tx.sessions.find_login_link(_hash_token(token), now_ms))
 
 
-def redeem_login_token(tx: Transaction, env: Environment, token: str, user_agent: str) -> str | None:
-    """Consume a login token and return a new session token, or None if it is invalid."""
-    if not tx.sessions.consume_login_link(_hash_token(token), env.now_ms()):
-        return None
-    return create_session(tx, env, user_agent)
+def consume_login_token(tx: Transaction, token: str, now_ms: int) -> UserRow | None:
+    """Consume a login token and return its user, or None if it is invalid."""
+    return _get_enabled_user(tx, tx.sessions.consume_login_link(_hash_token(token), now_ms))
 
 
-def create_session(tx: Transaction, env: Environment, user_agent: str) -> str:
-    """Create a session for an authenticated member and return its token, which is always new."""
-    now_ms = env.now_ms()
+# Sessions
+
+
+def create_session(
+    tx: Transaction, env: Environment, user_agent: str, user: UserRow | None = None, *, is_fresh: bool = False
+) -> str:
+    """Create a session for an authenticated user, by default the owner, and return its token, which is always new."""
+    user, now_ms = user or users.ensure_owner(tx), env.now_ms()
     tx.sessions.delete_expired(now_ms - SESSION_MAX_AGE_MS, now_ms - SESSION_IDLE_TIMEOUT_MS, now_ms)
-    token = env.random_bytes(TOKEN_BYTES).hex()
-    tx.sessions.add(SessionRow(_hash_token(token), now_ms, now_ms, user_agent[:200]))
+    token = env.random_bytes(SESSION_ID_BYTES + TOKEN_BYTES).hex()
+    fresh_until_ms = now_ms + FRESH_MS if is_fresh else 0
+    tx.sessions.add(SessionRow(_hash_token(token), user.user_id, now_ms, now_ms, fresh_until_ms, user_agent[:200]))
+    tx.users.record_login(user.user_id, now_ms)
     return token
 
 
-def find_session(tx: Transaction, token: str, now_ms: int) -> SessionRow | None:
-    """Return the unexpired session for a token, or None."""
-    session = tx.sessions.get(_hash_token(token))
-    if (
-        session is None
-        or now_ms - session.created_at_ms > SESSION_MAX_AGE_MS
-        or now_ms - session.last_seen_ms > SESSION_IDLE_TIMEOUT_MS
-    ):
+def find_session(tx: Transaction, token: str, now_ms: int) -> UserSession | None:
+    """Return the unexpired session for a token, or None. The user is read anew, so changes apply at once."""
+    session = tx.sessions.get(_hash_token(token)) if token else None
+    if session is None or is_expired(session, now_ms):
         return None
-    return session
+    user = _get_enabled_user(tx, session.user_id)
+    return None if user is None else UserSession(session, user)
+
+
+def require_session(tx: Transaction, token: str, now_ms: int) -> UserSession:
+    """Like `find_session`, but raises NodeError (401)."""
+    current = find_session(tx, token, now_ms)
+    if current is None:
+        raise session_expired_error()
+    return current
+
+
+def session_expired_error() -> NodeError:
+    """Return the error for a form that is submitted without a valid session."""
+    return NodeError("Your session has expired. Log in and try again.", status=401, code="login_required")
+
+
+def is_expired(session: SessionRow, now_ms: int) -> bool:
+    """Return whether a session is too old or has been idle too long."""
+    return (
+        now_ms - session.created_at_ms > SESSION_MAX_AGE_MS or now_ms - session.last_seen_ms > SESSION_IDLE_TIMEOUT_MS
+    )
+
+
+def refresh_session(tx: Transaction, env: Environment, token: str) -> str:
+    """Mark a session as freshly authenticated and return the token that replaces *token*."""
+    session = require_session(tx, token, env.now_ms()).session
+    tx.sessions.delete(session.token_hash)
+    return _reissue(tx, env, token, replace(session, fresh_until_ms=env.now_ms() + FRESH_MS))
+
+
+def end_other_sessions(tx: Transaction, env: Environment, token: str) -> str:
+    """End the user's other sessions and login links, and return the token that replaces *token*."""
+    session = require_session(tx, token, env.now_ms()).session
+    tx.sessions.delete_for_user(session.user_id)
+    return _reissue(tx, env, token, session)
 
 
 def end_session(tx: Transaction, token: str) -> None:
@@ -85,9 +162,14 @@ def end_session(tx: Transaction, token: str) -> None:
     tx.sessions.delete(_hash_token(token))
 
 
+def get_session_id(session_token: str) -> str:
+    """Return the part of a session token that stays the same for the whole session."""
+    return session_token[: 2 * SESSION_ID_BYTES]
+
+
 def get_csrf_token(session_token: str) -> str:
     """Derive the CSRF token from a session token."""
-    return hmac.new(session_token.encode(), b"coopnode form", hashlib.sha256).hexdigest()
+    return hmac.new(get_session_id(session_token).encode(), b"coopnode form", hashlib.sha256).hexdigest()
 
 
 def is_valid_csrf_token(session_token: str, candidate: str) -> bool:
@@ -95,72 +177,15 @@ def is_valid_csrf_token(session_token: str, candidate: str) -> bool:
     return hmac.compare_digest(get_csrf_token(session_token).encode(), candidate.encode())
 
 
-# Passphrase
+def _reissue(tx: Transaction, env: Environment, token: str, session: SessionRow) -> str:
+    new_token = get_session_id(token) + env.random_bytes(TOKEN_BYTES).hex()
+    tx.sessions.add(replace(session, token_hash=_hash_token(new_token)))
+    return new_token
 
 
-def set_passphrase(tx: Transaction, env: Environment, passphrase: str) -> None:
-    """Set the login passphrase, or remove it if empty. Raises InvalidInputError."""
-    if not passphrase:
-        tx.meta.set(PASSPHRASE_META_KEY, None)
-        return
-    if not MIN_PASSPHRASE_CHARS <= len(passphrase) <= MAX_PASSPHRASE_CHARS:
-        raise InvalidInputError(
-            "The passphrase must have {minimum} to {maximum} characters. A few words are easy to remember.",
-            minimum=MIN_PASSPHRASE_CHARS,
-            maximum=MAX_PASSPHRASE_CHARS,
-        )
-    salt = env.random_bytes(SALT_BYTES)
-    tx.meta.set(PASSPHRASE_META_KEY, salt + _derive_key(passphrase, salt))
-
-
-def has_passphrase(tx: Transaction) -> bool:
-    """Return whether an admin login passphrase is set."""
-    return tx.meta.get(PASSPHRASE_META_KEY) is not None
-
-
-def verify_passphrase(tx: Transaction, candidate: str) -> bool:
-    """Return whether the passphrase is correct. Takes about 100 ms, so call it on a reader thread."""
-    stored = tx.meta.get(PASSPHRASE_META_KEY)
-    if stored is None or len(candidate) > MAX_PASSPHRASE_CHARS:
-        return False
-    return hmac.compare_digest(stored[SALT_BYTES:], _derive_key(candidate, stored[:SALT_BYTES]))
-
-
-def _derive_key(passphrase: str, salt: bytes) -> bytes:
-    """Hash with scrypt, which takes about 100 ms and 32 MiB."""
-    return hashlib.scrypt(passphrase.encode(), salt=salt, n=2**15, r=8, p=1, maxmem=2**26, dklen=32)
-
-
-class LoginThrottle:
-    """Exponential backoff for wrong passphrases, per client, so that a guesser cannot lock out the owner.
-
-    A guesser with many addresses is bounded by the cost of scrypt and the minimum length. Links are not affected.
-    """
-
-    def __init__(self) -> None:
-        self._failures: OrderedDict[str | None, tuple[int, int]] = OrderedDict()
-        """Client key -> (consecutive failures, locked until this time in ms)."""
-
-    def begin_attempt(self, client: str | None, now_ms: int) -> None:
-        """Count an attempt as failed in advance, so that concurrent ones count too. Raises NodeError while locked."""
-        count, locked_until_ms = self._failures.get(client, (0, 0))
-        if now_ms < locked_until_ms:
-            raise NodeError(
-                "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
-                minutes=-(-(locked_until_ms - now_ms) // MINUTE_MS),
-                status=429,
-                code="too_many_attempts",
-            )
-        excess = count + 1 - MAX_FREE_ATTEMPTS
-        lockout_ms = 0 if excess < 0 else min(MAX_LOCKOUT_MS, MINUTE_MS << min(excess, 10))
-        self._failures[client] = count + 1, now_ms + lockout_ms
-        self._failures.move_to_end(client)
-        if len(self._failures) > MAX_TRACKED_CLIENTS:
-            self._failures.popitem(last=False)
-
-    def record_success(self, client: str | None) -> None:
-        """Forget a client's failures."""
-        self._failures.pop(client, None)
+def _get_enabled_user(tx: Transaction, user_id: int | None) -> UserRow | None:
+    user = None if user_id is None else tx.users.get(user_id)
+    return None if user is None or user.is_disabled else user
 
 
 def _hash_token(token: str) -> bytes:

@@ -22,16 +22,23 @@ from coopnode.web.middleware import admin_sessions
 
 CSRF_FIELD = "form"
 LOCAL_HOSTNAMES = ("localhost",)
+LOCAL_DOMAINS = (".local", ".home.arpa", ".internal", ".localhost")
+"""Reserved for local networks (RFC 6762, RFC 8375, ICANN, RFC 6761), so nobody on the internet can rebind them."""
 
 
 def check_host(request: web.Request, public_url: str) -> None:
-    """Reject a Host header that is not an IP address, localhost or the host of `public_url`."""
+    """Reject a Host header that is not an IP address, a local name or the host of `public_url`."""
     hostname = _get_hostname(f"//{request.host}")
-    if is_ip_or_localhost(request) or hostname == _get_hostname(public_url):
+    if (
+        is_ip_or_localhost(request)
+        or hostname.removesuffix(".").endswith(LOCAL_DOMAINS)
+        or hostname == _get_hostname(public_url)
+    ):
         return
     url = f"{request.scheme}://{request.host}"
     raise NodeError(
-        "The dashboard is not available at '{name}'. If this hostname is yours, add it to the settings: "
+        "The dashboard is not available at '{name}'. Open it by this computer's IP address, or by its name followed "
+        "by .local. If this hostname is yours, you can then make it the public address in the settings: "
         "public_url = {url}.",
         name=hostname,
         url=url,

@@ -30,6 +30,7 @@ from coopnode.node.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, pars
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin.tenant_export import CLOSE_COMMAND, HOST_COMMAND_HEADER
 from coopnode.web.middleware import admin_sessions, csrf
+from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
@@ -58,9 +59,7 @@ class TenantProxy:
         self._node = node
         self._supervisor = supervisor
         self._disk_quota = _TenantDiskQuota()
-        self._unlock_throttles: defaultdict[str, admin_sessions.LoginThrottle] = defaultdict(
-            admin_sessions.LoginThrottle
-        )
+        self._unlock_throttles: defaultdict[str, LoginThrottle] = defaultdict(LoginThrottle)
 
     def create_routes(self) -> Iterator[web.RouteDef]:
         """Return the routes that serve hosted sellers under this node's own domain."""
@@ -145,7 +144,7 @@ class TenantProxy:
             await supervisor.start_tenant(name, str((await request.post()).get("passphrase", "")))
         except keystore.WrongPassphraseError:
             return templates.render_locked_page(prefix, _("Incorrect passphrase."))
-        throttle.record_success(get_client_key(request))
+        throttle.record_success(get_client_key(request), now_ms)
         with suppress(NodeError):
             await supervisor.wait_for_tenant(name)
         return see_other(f"{prefix}/login")
@@ -179,6 +178,7 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
     allowed_cookies = (
         LANGUAGE_COOKIE,
         admin_sessions.get_session_cookie_name(member_id),
+        admin_sessions.get_device_cookie_name(member_id),
         get_cart_cookie_name(member_id),
     )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)

@@ -18,6 +18,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 import coopnode
+from coopnode.accounts import audit, users
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n, regions
@@ -43,6 +44,9 @@ ADMIN_CSP = f"{DEFAULT_CSP}; connect-src 'self'"
 """CSP for admin pages, where a script may autosave forms."""
 CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
 """Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
+SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
+"""Request key for a session token that has replaced the one in the cookie."""
+MAX_DASHBOARD_CHANGES = 5
 LANGUAGE_COOKIE = "language"
 CART_PATH = "/cart"
 ContextBuilder = Callable[[Transaction, CatalogReader], Json]
@@ -72,13 +76,14 @@ def get_cart_cookie_name(member_id: bytes) -> str:
 def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
     """Return the request's URL and session token, which pages need for rendering."""
     path = request.rel_url.raw_path_qs if request.method in ("GET", "HEAD") else "/"
-    return PageVisitor(path, request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), ""))
+    cookie = request.cookies.get(admin_sessions.get_session_cookie_name(node.context.member_id), "")
+    return PageVisitor(path, request.get(SESSION_TOKEN_KEY, cookie))
 
 
-def has_session(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> bool:
-    """Return whether the visitor is logged in as this node's member."""
-    token = visitor.session_token
-    return bool(token) and admin_sessions.find_session(tx, token, node.context.env.now_ms()) is not None
+def has_permission(tx: Transaction, node: NodeRuntime, visitor: PageVisitor, permission: Permission) -> bool:
+    """Return whether the visitor is logged in and has a permission."""
+    current = admin_sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
+    return current is not None and current.can(permission)
 
 
 def _create_jinja_environment() -> jinja2.Environment:
@@ -171,9 +176,15 @@ async def render_page(
         return _render_html(visitor, 200, "no_coop.html", node=node.context.config.name)
 
     def render(tx: Transaction) -> web.Response:
-        is_logged_in = has_session(tx, node, visitor)
-        # Member prices are confidential, so they are loaded only for a logged-in member.
-        catalog = CatalogReader(tx, node.context, cache, MemberPrices(tx, node.context) if is_logged_in else None)
+        current = admin_sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
+        is_logged_in = current is not None
+
+        def can(name: str) -> bool:
+            return current is not None and current.can(Permission(name))
+
+        # Member prices are confidential, so they are loaded only for a user who buys for the member.
+        member_prices = MemberPrices(tx, node.context) if can(Permission.PURCHASING_WRITE) else None
+        catalog = CatalogReader(tx, node.context, cache, member_prices)
         common = {
             "coop": node.context.config.name if membership is None else membership.roster.name,
             "node": node.context.config.name,
@@ -186,8 +197,14 @@ async def render_page(
             "images": node.context.config.images,
             "sponsor": membership and sponsors.get_current_sponsor(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
-            "can": lambda name: bool(Permission(name)) and is_logged_in,
-            "orders_waiting": tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)) if is_logged_in else 0,
+            "can": can,
+            "current_user": None if current is None else users.build_user_view(tx, current.user),
+            "list_security_changes": lambda: audit.list_recent_changes(
+                tx, node.context.env.now_ms(), MAX_DASHBOARD_CHANGES
+            ),
+            "orders_waiting": tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True))
+            if can(Permission.ORDERS_READ)
+            else 0,
             "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",
         }
         page = _render_html(visitor, status, template, **common, **build(tx, catalog))

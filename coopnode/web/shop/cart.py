@@ -14,6 +14,7 @@ import msgspec
 from aiohttp import web
 from msgspec.structs import replace
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
@@ -171,7 +172,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
     async def render_checkout(
         request: web.Request, submitted: Mapping[str, str], error_message: str, status: int = 400
     ) -> web.Response:
-        cart, is_member = load_cart(request), await auth.is_logged_in(request)
+        cart, is_member = load_cart(request), await auth.is_allowed(request, Permission.PURCHASING_WRITE)
         if is_member:  # members cannot buy from themselves, so their own items stay in the cart
             cart = cart.remove_items(item.key for item in cart.items if item.seller == node.context.member_id)
 
@@ -220,9 +221,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         csrf.check_origin(request, node.context.config.public_url)
         form = {name: str(value).strip() for name, value in (await request.post()).items()}
         cart, seat = load_cart(request), buyer_automation.GUEST_SEAT
-        if await auth.is_logged_in(request):
-            await auth.require_login(request)
-            csrf.check_csrf_token(auth.get_session_token(request), form)
+        # A form that was filled in for the business must not become a guest's order if the permission has gone.
+        if csrf.CSRF_FIELD in form or await auth.is_allowed(request, Permission.PURCHASING_WRITE):
+            await auth.require_form(request, form.get(csrf.CSRF_FIELD, ""), Permission.PURCHASING_WRITE)
             seat = buyer_automation.MEMBER_SEAT
         try:
             orders = [
@@ -245,6 +246,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             )
         except NodeError as error:
             return await render_checkout(request, form, translate_message(error), error.status)
+        if seat == buyer_automation.MEMBER_SEAT:
+            await auth.record_action(request, "cart.place_orders")
         remaining = cart.remove_items(
             (parse_member_id(order.member), item.sku) for order in orders for item in order.items
         )

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from markupsafe import Markup
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -48,7 +49,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
         Logged-in members are redirected to the admin page.
         """
-        if await auth.is_logged_in(request):
+        if await auth.is_allowed(request, Permission.PURCHASING_WRITE):
             return mark_no_store(
                 see_other("/admin/rooms", **({"invite": request.query["invite"]} if "invite" in request.query else {}))
             )

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from aiohttp import web
 from msgspec.structs import asdict
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
@@ -23,7 +24,7 @@ from coopnode.web.admin import governance as governance_admin
 from coopnode.web.admin.auth import get_flash_message
 from coopnode.web.api import catalog, governance
 from coopnode.web.rendering.filters import render_message
-from coopnode.web.rendering.templates import get_visitor, has_session, render_page
+from coopnode.web.rendering.templates import get_visitor, has_permission, render_page
 
 POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
 CHARTED_POLICY = "fee_bp"
@@ -34,7 +35,7 @@ def create_view(
     node: NodeRuntime, request: web.Request, tx: Transaction, catalog: CatalogReader
 ) -> PublicGovernanceView:
     """Return the view of governance data that a page's visitor may see."""
-    is_member = has_session(tx, node, get_visitor(request, node))
+    is_member = has_permission(tx, node, get_visitor(request, node), Permission.GOVERNANCE_READ)
     return PublicGovernanceView(tx, node.context, catalog, render_message, is_member=is_member)
 
 

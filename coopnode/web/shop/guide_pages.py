@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
@@ -27,7 +28,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
 
     async def list_guides(request: web.Request) -> web.Response:
         """Show the co-op's guides and brands."""
-        is_member = await auth.is_logged_in(request)
+        is_member = await auth.is_allowed(request, Permission.ADMIN_ACCESS)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             return {
@@ -43,7 +44,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
 
     async def show_guide(request: web.Request) -> web.Response:
         """Show one guide. Query parameters: `language`, and `version` for an earlier revision."""
-        is_member = await auth.is_logged_in(request)
+        is_member = await auth.is_allowed(request, Permission.ADMIN_ACCESS)
         name, language = request.match_info["name"], request.query.get("language", i18n.get_locale())
         version = catalog.parse_int_param(request, "version", 0, 0, MAX_VERSION)
 

@@ -13,6 +13,8 @@ from typing import Any
 
 from aiohttp import web
 
+from coopnode.accounts import audit
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -133,7 +135,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             request.match_info["access_token"],
             {name: str(value) for name, value in (await request.post()).items()},
         )
-        if not await can_access(request, access_token):
+        if not await can_access(request, access_token, Permission.PURCHASING_WRITE):
             return mark_no_store(see_other("/login"))
 
         def add_event(tx: Transaction) -> tuple[None, PostCommit]:
@@ -154,6 +156,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 if is_rejection
                 else translate_message(error),
             )
+        if (await node.read(checkout.list_checkout_orders, access_token))[0].side != GUEST_SIDE:
+            await auth.record_action(request, "orders.post_buyer_event", audit.describe_target(form))
         response = mark_no_store(see_other(f"{request.path}#{form['order']}"))
         if form["action"] in (OrderEventKind.PLACE_ORDER, OrderEventKind.REQUEST_PAYMENT_LINK):
             await prepare_payment(node, request, response, access_token)
@@ -250,13 +254,15 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         response.headers["X-Robots-Tag"] = "noindex"
         return response
 
-    async def can_access(request: web.Request, access_token: str) -> bool:
+    async def can_access(
+        request: web.Request, access_token: str, permission: Permission = Permission.PURCHASING_READ
+    ) -> bool:
         """Return whether the visitor may see a checkout's orders. Raises NotFoundError.
 
-        Guest orders need only the access token. Orders placed by this node's member also need a login.
+        Guest orders need only the access token. Orders placed by this node's member also need *permission*.
         """
         order_rows = await node.read(checkout.list_checkout_orders, access_token)
-        return order_rows[0].side == GUEST_SIDE or await auth.is_logged_in(request)
+        return order_rows[0].side == GUEST_SIDE or await auth.is_allowed(request, permission)
 
     yield web.get("/order/verify", show_verify_form)
     yield web.post("/order/verify", verify_order_record)

@@ -37,6 +37,7 @@ STATIC_FILES = {
     "page.js": "text/javascript",
     "admin.js": "text/javascript",
     "list.js": "text/javascript",
+    "passkeys.js": "text/javascript",
 }
 YEAR_S = 365 * 86_400
 

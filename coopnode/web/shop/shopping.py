@@ -12,6 +12,7 @@ from dataclasses import replace
 from aiohttp import web
 from aiohttp.web import FileField
 
+from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -95,7 +96,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
 
         A guest's list is returned unchanged, because guests' choices are never stored.
         """
-        if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD)):
+        if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
             return shopping_list
         keys = {shopping_models.get_line_key(line) for line in shopping_list.parse_lines()}
         if any(name.startswith("shown") for name in form):

@@ -984,8 +984,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/admin/auth.py",
         (
-            "        return session is not None\n",
-            "        return True\n",
+            '                return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))',
+            "                return await handler(request)",
             "unit/web/admin/test_admin_pages.py::test_admin_pages_require_login",
         ),
     ),
@@ -1245,8 +1245,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/middleware/admin_sessions.py",
         (
-            "    session = tx.sessions.get(_hash_token(token))",
-            '    session = tx.sessions.get(_hash_token(token)) or SessionRow(b"", now_ms, now_ms, "")',
+            "    session = tx.sessions.get(_hash_token(token)) if token else None",
+            '    session = tx.sessions.get(_hash_token(token)) or SessionRow(b"", 1, now_ms, now_ms, 0, "")',
             "unit/web/admin/test_admin_pages.py::test_session_fixation_is_prevented",
         ),
         (

@@ -32,7 +32,6 @@ from tests.unit.web.harness import (
 from tests.unit.web.shop.test_catalog import parse_page
 
 USER_AGENT = "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"
-PASSPHRASE = "seven brown loaves"
 
 
 @dataclass
@@ -122,7 +121,7 @@ async def test_login_link_works_once(node: RunningNode) -> None:
 
 async def test_unconsumed_login_link_would_be_reusable(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     """Control for the previous test, with single use disabled."""
-    monkeypatch.setattr(SessionTable, "consume_login_link", SessionTable.is_login_link_valid)
+    monkeypatch.setattr(SessionTable, "consume_login_link", SessionTable.find_login_link)
     link = await new_login_token(node)
     assert [session_token(await submit_login(node, token=link), node) != "" for _ in range(2)] == [True, True]
 
@@ -171,13 +170,13 @@ async def test_public_url_is_accepted_as_origin(node: RunningNode) -> None:
 
 
 async def test_admin_pages_require_login(node: RunningNode) -> None:
-    for path in ("/admin", "/admin/stock", "/admin/health", "/admin/sessions", "/admin/profile", "/admin/propose"):
+    for path in ("/admin", "/admin/stock", "/admin/health", "/admin/account", "/admin/profile", "/admin/propose"):
         response = await node.get(path)
         assert (response.status, response.headers["Cache-Control"]) == (303, "no-store")
     for path in (
         "/admin/stock/quantity",
         "/admin/stock/import",
-        "/admin/passphrase",
+        "/admin/account/password",
         "/admin/propose",
         "/admin/logout",
     ):
@@ -191,7 +190,7 @@ async def test_open_redirects_are_prevented(node: RunningNode) -> None:
     assert (await node.get("/language/de?to=//elsewhere.example")).headers["Location"] == "/"
 
 
-# CSRF and brute-force defenses, each tested on and off
+# CSRF defenses, each tested on and off
 
 ATTACKS = {
     "origin on another port": ("check_origin", {"Origin": "http://127.0.0.1:1"}, {}),
@@ -221,45 +220,7 @@ async def test_each_defense_stops_its_attack(
     )
 
 
-@pytest.mark.parametrize("defended", [True, False])
-async def test_passphrase_guessing_is_throttled(
-    node: RunningNode, coop: LocalCoop, defended: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    await node.node.write(admin_sessions.set_passphrase, node.node.context.env, PASSPHRASE)
-    if not defended:
-        monkeypatch.setattr(admin_sessions.LoginThrottle, "begin_attempt", lambda *_: None)
-    for _ in range(admin_sessions.MAX_FREE_ATTEMPTS):
-        assert "Incorrect passphrase." in parse_page(await submit_login(node, passphrase="guess"), 403).text
-    response = await submit_login(node, passphrase=PASSPHRASE)
-    assert response.status == (429 if defended else 303)
-    owner = {"X-Forwarded-For": "192.0.2.7"}
-    assert session_token(await node.request("POST", "/login", data={"passphrase": PASSPHRASE}, headers=owner), node)
-    assert session_token(await submit_login(node, token=await new_login_token(node)), node)  # a login link still works
-    coop.clock.ahead_ms += 2 * admin_sessions.MINUTE_MS
-    assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
-
-
 # Admin forms
-
-
-async def test_session_and_passphrase_management(node: RunningNode, member: AdminSession) -> None:
-    other = await log_in_admin(node)
-    rendered = parse_page(await member.get("/admin/sessions"))
-    assert rendered.text.count("Firefox, Linux") == 2
-    (session_id,) = [field["value"] for tag, field in rendered.tags if tag == "input" and field.get("name") == "id"]
-    assert (await member.post_form("/admin/sessions/end", id=session_id or "")).status == 303
-    assert (await other.get("/admin")).status == 303
-    assert (await member.post_form("/admin/sessions/end", id="zz")).status == 409
-    assert (
-        "12 to 200 characters" in parse_page(await member.post_form("/admin/passphrase", passphrase="short"), 400).text
-    )
-    assert (await member.post_form("/admin/passphrase", passphrase=PASSPHRASE)).status == 303
-    assert "Passphrase" in parse_page(await node.get("/login")).text
-    assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
-    assert (await member.post_form("/admin/passphrase", passphrase="")).status == 303
-    assert (await submit_login(node, passphrase=PASSPHRASE)).status == 403
-    assert (await member.post_form("/admin/logout")).headers["Location"] == "/"
-    assert (await member.get("/admin")).status == 303
 
 
 async def test_product_is_created_edited_and_removed(node: RunningNode, member: AdminSession) -> None:

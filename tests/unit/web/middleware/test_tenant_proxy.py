@@ -18,7 +18,7 @@ from coopnode.node.hosting import archive_encryption
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.hosting.tenants import HostedTenant
 from coopnode.web.admin import tenant_export
-from coopnode.web.middleware import admin_sessions, rate_limit, tenant_proxy
+from coopnode.web.middleware import admin_sessions, login_throttle, rate_limit, tenant_proxy
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
@@ -265,7 +265,7 @@ async def test_unlock_attempts_are_throttled(nodes: tuple[RunningNode, RunningNo
     host, _, supervisor = nodes
     supervisor.passphrase = "seven brown loaves"
     headers = {"Origin": host.url}
-    for _ in range(admin_sessions.MAX_FREE_ATTEMPTS):
+    for _ in range(login_throttle.MAX_FREE_ATTEMPTS):
         assert (await host.request("POST", "/at/mill/unlock", data={"passphrase": "x"}, headers=headers)).status == 403
     right = await host.request("POST", "/at/mill/unlock", data={"passphrase": "seven brown loaves"}, headers=headers)
     assert right.status == 429

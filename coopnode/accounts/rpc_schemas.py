@@ -1,0 +1,116 @@
+"""RPC requests and results for users and the audit log."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from msgspec import Struct
+
+from coopnode.accounts.permissions import Role
+from coopnode.common.rpc import RpcRequest
+
+
+class UserView(Struct):
+    """A user, without their secrets."""
+
+    username: str
+    role: Role
+    can_vote: bool
+    is_disabled: bool
+    has_password: bool
+    has_totp: bool
+    passkeys: int
+    last_login_ms: int | None
+
+
+class UserList(Struct):
+    """All users, oldest first."""
+
+    users: list[UserView]
+
+
+class ListUsers(RpcRequest[UserList], tag="user.list"):
+    """List the users."""
+
+
+class AddUser(RpcRequest[UserView], tag="user.add"):
+    """Add a user, who then needs a login link to choose their credentials."""
+
+    username: str
+    role: Role
+    can_vote: bool = False
+
+
+class SetUser(RpcRequest[UserView], tag="user.set"):
+    """Change a user with immediate effect. None keeps a value."""
+
+    username: str
+    role: Role | None = None
+    can_vote: bool | None = None
+    is_disabled: bool | None = None
+
+
+class RemoveUser(RpcRequest[UserView], tag="user.remove"):
+    """Remove a user with their credentials and sessions. Their audit log entries stay."""
+
+    username: str
+
+
+class ResetUser(RpcRequest[UserView], tag="user.reset"):
+    """Delete a user's password, authenticator app, passkeys, sessions and login links."""
+
+    username: str
+
+
+class AuditChannel(StrEnum):
+    """How an action reached the node."""
+
+    WEB = "web"
+    CLI = "cli"
+    API = "api"
+
+
+class AuditOutcome(StrEnum):
+    """How an action ended."""
+
+    OK = "ok"
+    FAILED = "failed"
+    DENIED = "denied"
+
+
+class AuditEntry(Struct):
+    """Who did what."""
+
+    at_ms: int
+    channel: AuditChannel
+    actor: str
+    """A username or the name of an API token. Empty for the command line."""
+    address: str
+    """The client's IP address, if there is one."""
+    action: str
+    """The name of the RPC operation or page handler."""
+    target: str
+    """The path and the identifiers of what was acted on."""
+    outcome: AuditOutcome
+    is_sensitive: bool
+    """Whether credentials, bank details, keys or users were changed or exported. The owner is notified of these."""
+
+
+class AuditPage(Struct):
+    """Audit log entries, newest first, and the number of all that match."""
+
+    entries: list[AuditEntry]
+    total: int
+
+
+class ListAuditEntries(RpcRequest[AuditPage], tag="user.audit"):
+    """Search the audit log. Empty filters match everything."""
+
+    actor: str = ""
+    channel: str = ""
+    text: str = ""
+    since: str = ""
+    """A date such as 2026-12-31 (UTC)."""
+    only_sensitive: bool = False
+    limit: int = 50
+    offset: int = 0

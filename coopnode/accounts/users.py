@@ -1,0 +1,150 @@
+"""User management. A node that has users always has an enabled owner."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from dataclasses import replace
+
+from coopnode.accounts.permissions import Role
+from coopnode.accounts.rpc_schemas import AddUser, ListUsers, RemoveUser, ResetUser, SetUser, UserList, UserView
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.storage import Transaction
+from coopnode.storage.tables.users import UserRow
+
+DEFAULT_OWNER_NAME = "owner"
+MAX_USERNAME_CHARS = 64
+_USERNAME = re.compile(rf"\w[\w.@+-]{{0,{MAX_USERNAME_CHARS - 1}}}")
+
+
+def normalize_username(text: str) -> str:
+    """Return the form in which a username is stored, so that case and surrounding spaces do not matter."""
+    return unicodedata.normalize("NFKC", text).strip().lower()
+
+
+def parse_username(text: str) -> str:
+    """Return the normalized name for a new user. Raises InvalidInputError."""
+    username = normalize_username(text)
+    if not _USERNAME.fullmatch(username):
+        raise InvalidInputError(
+            "Enter a username of up to {maximum} letters and digits without spaces, or an email address.",
+            maximum=MAX_USERNAME_CHARS,
+        )
+    return username
+
+
+def find_user(tx: Transaction, text: str) -> UserRow | None:
+    """Return the user with this name, or None. *text* may be anything that a visitor typed."""
+    username = normalize_username(text)
+    return tx.users.find(username) if _USERNAME.fullmatch(username) else None
+
+
+def require_user(tx: Transaction, username: str) -> UserRow:
+    """Return the user with this name. Raises NotFoundError."""
+    user = find_user(tx, username)
+    if user is None:
+        raise NotFoundError("There is no user named '{name}'.", name=truncate_input(username))
+    return user
+
+
+def create_first_owner(tx: Transaction, username: str = DEFAULT_OWNER_NAME, password_hash: str = "") -> UserRow:
+    """Create a node's first user: an owner with the right to vote.
+
+    *password_hash* comes from `passwords.hash_new_password`. Raises NodeError if there is a user already.
+    """
+    if tx.users.list_all():
+        raise NodeError("This shop already has an owner. Log in instead.")
+    owner = replace(
+        tx.users.add(parse_username(username), Role.OWNER.value, can_vote=True), password_hash=password_hash
+    )
+    tx.users.update(owner)
+    return owner
+
+
+def ensure_owner(tx: Transaction) -> UserRow:
+    """Return the longest-standing enabled owner. On a node without users, create one without credentials."""
+    return next(iter(_list_enabled_owners(tx)), None) or create_first_owner(tx)
+
+
+def build_user_view(tx: Transaction, user: UserRow) -> UserView:
+    """Describe a user without their secrets."""
+    return UserView(
+        user.username,
+        Role(user.role),
+        user.can_vote,
+        user.is_disabled,
+        has_password=bool(user.password_hash),
+        has_totp=bool(user.totp_secret),
+        passkeys=len(tx.users.list_passkeys(user.user_id)),
+        last_login_ms=user.last_login_ms or None,
+    )
+
+
+def _list_users(tx: Transaction, _context: NodeContext, _request: ListUsers) -> UserList:
+    return UserList([build_user_view(tx, user) for user in tx.users.list_all()])
+
+
+def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> tuple[UserView, PostCommit]:
+    username = parse_username(request.username)
+    if request.role is not Role.OWNER:
+        ensure_owner(tx)
+    if tx.users.find(username) is not None:
+        raise InvalidInputError("There is already a user named '{name}'.", name=username)
+    return build_user_view(tx, tx.users.add(username, request.role.value, can_vote=request.can_vote)), PostCommit()
+
+
+def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> tuple[UserView, PostCommit]:
+    user = require_user(tx, request.username)
+    changed = replace(
+        user,
+        role=user.role if request.role is None else request.role.value,
+        can_vote=user.can_vote if request.can_vote is None else request.can_vote,
+        is_disabled=user.is_disabled if request.is_disabled is None else request.is_disabled,
+    )
+    if changed.is_disabled or changed.role != Role.OWNER:
+        _require_other_owner(tx, user)
+    tx.users.update(changed)
+    if changed.is_disabled:
+        tx.sessions.delete_for_user(user.user_id)
+    return build_user_view(tx, changed), PostCommit()
+
+
+def _remove_user(tx: Transaction, _context: NodeContext, request: RemoveUser) -> tuple[UserView, PostCommit]:
+    user = require_user(tx, request.username)
+    _require_other_owner(tx, user)
+    view = build_user_view(tx, user)
+    tx.sessions.delete_for_user(user.user_id)
+    tx.users.delete(user.user_id)
+    return view, PostCommit()
+
+
+def _reset_user(tx: Transaction, _context: NodeContext, request: ResetUser) -> tuple[UserView, PostCommit]:
+    user = replace(require_user(tx, request.username), password_hash="", totp_secret=b"", recovery_codes="")
+    tx.users.update(user)
+    for passkey in tx.users.list_passkeys(user.user_id):
+        tx.users.delete_passkey(user.user_id, passkey.credential_id)
+    tx.sessions.delete_for_user(user.user_id)
+    return build_user_view(tx, user), PostCommit()
+
+
+def _list_enabled_owners(tx: Transaction) -> list[UserRow]:
+    return [user for user in tx.users.list_all() if user.role == Role.OWNER and not user.is_disabled]
+
+
+def _require_other_owner(tx: Transaction, user: UserRow) -> None:
+    if _list_enabled_owners(tx) == [user]:
+        raise NodeError(
+            "'{name}' is the last owner. Make another user an owner first.", name=user.username, code="last_owner"
+        )
+
+
+OPERATIONS = (
+    query(ListUsers, _list_users),
+    mutation(AddUser, _add_user),
+    mutation(SetUser, _set_user),
+    mutation(RemoveUser, _remove_user),
+    mutation(ResetUser, _reset_user),
+)

@@ -1,0 +1,80 @@
+"""The audit log."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import astuple, dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class AuditRow:
+    """One action in the audit log. `coopnode.accounts.rpc_schemas.AuditEntry` describes the fields."""
+
+    at_ms: int
+    channel: str
+    actor: str
+    address: str
+    action: str
+    target: str
+    outcome: str
+    is_sensitive: int
+    entry_id: int = 0
+    """Assigned when the row is stored."""
+
+
+@dataclass(frozen=True, slots=True)
+class AuditFilter:
+    """Selects audit log entries. Empty fields match everything."""
+
+    actor: str = ""
+    channel: str = ""
+    text: str = ""
+    """Part of the action or target."""
+    since_ms: int = 0
+    only_sensitive: bool = False
+    after_id: int = 0
+
+
+_COLUMNS = "at_ms, channel, actor, address, action, target, outcome, is_sensitive"
+
+
+class AuditLogTable:
+    """Access to the `audit_log` table. Entries are never changed."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def add(self, row: AuditRow) -> None:
+        """Append an entry."""
+        self._db.execute(f"INSERT INTO audit_log ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(row)[:-1])
+
+    def list_entries(self, selection: AuditFilter, limit: int, offset: int = 0) -> list[AuditRow]:
+        """Return the matching entries, newest first."""
+        condition, parameters = _build_condition(selection)
+        rows = self._db.execute(
+            f"SELECT {_COLUMNS}, id FROM audit_log WHERE {condition} ORDER BY id DESC LIMIT ? OFFSET ?",
+            (*parameters, limit, offset),
+        )
+        return [AuditRow(*row) for row in rows]
+
+    def count(self, selection: AuditFilter) -> int:
+        """Return the number of matching entries."""
+        condition, parameters = _build_condition(selection)
+        return int(self._db.execute(f"SELECT count(*) FROM audit_log WHERE {condition}", parameters).fetchone()[0])
+
+    def delete_before(self, at_ms: int) -> int:
+        """Delete the entries older than *at_ms* and return their number."""
+        return self._db.execute("DELETE FROM audit_log WHERE at_ms < ?", (at_ms,)).rowcount
+
+
+def _build_condition(selection: AuditFilter) -> tuple[str, list[object]]:
+    clauses = {
+        "actor = ?": selection.actor,
+        "channel = ?": selection.channel,
+        "replace(lower(action || ' ' || target), ?, '') <> lower(action || ' ' || target)": selection.text.lower(),
+        "at_ms >= ?": selection.since_ms,
+        "is_sensitive = ?": int(selection.only_sensitive),
+        "id > ?": selection.after_id,
+    }
+    used = {clause: value for clause, value in clauses.items() if value}
+    return " AND ".join(used) or "1 = 1", list(used.values())

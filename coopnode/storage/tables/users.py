@@ -1,0 +1,109 @@
+"""The users of the admin pages and their credentials."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import astuple, dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class UserRow:
+    """A person who can log in to the admin pages. IDs are never reused."""
+
+    user_id: int
+    username: str
+    role: str
+    can_vote: bool
+    is_disabled: bool
+    password_hash: str
+    """In PHC string format, or "" if the user has no password."""
+    totp_secret: bytes
+    """Encrypted, or empty if the user has no authenticator app."""
+    totp_step: int
+    """The time step of the last accepted one-time code."""
+    recovery_codes: str
+    """The hashes of the unused recovery codes, in hex and separated by spaces."""
+    last_login_ms: int
+    """0 if the user has never logged in."""
+
+
+@dataclass(frozen=True, slots=True)
+class PasskeyRow:
+    """A WebAuthn credential."""
+
+    credential_id: bytes
+    user_id: int
+    hostname: str
+    """The relying party ID. Browsers offer the passkey only on this host."""
+    label: str
+    public_key: bytes
+    sign_count: int
+    challenge_ms: int
+    """When the last accepted challenge was issued."""
+
+
+class UserTable:
+    """Access to the `users` and `passkeys` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def add(self, username: str, role: str, *, can_vote: bool) -> UserRow:
+        """Store a new user without credentials."""
+        self._db.execute(
+            "INSERT INTO users (username, role, can_vote, is_disabled, password_hash, totp_secret, totp_step, "
+            "recovery_codes, last_login_ms) VALUES (?, ?, ?, 0, '', ?, 0, '', 0)",
+            (username, role, int(can_vote), b""),
+        )
+        return self._select("WHERE username = ?", username)[0]
+
+    def update(self, user: UserRow) -> None:
+        """Overwrite everything but a user's name."""
+        self._db.execute(
+            "UPDATE users SET role = ?, can_vote = ?, is_disabled = ?, password_hash = ?, totp_secret = ?, "
+            "totp_step = ?, recovery_codes = ?, last_login_ms = ? WHERE id = ?",
+            (user.role, int(user.can_vote), int(user.is_disabled), *astuple(user)[5:], user.user_id),
+        )
+
+    def record_login(self, user_id: int, now_ms: int) -> None:
+        """Set the time of a user's last login."""
+        self._db.execute("UPDATE users SET last_login_ms = ? WHERE id = ?", (now_ms, user_id))
+
+    def get(self, user_id: int) -> UserRow | None:
+        """Return the user with this ID, or None."""
+        return next(iter(self._select("WHERE id = ?", user_id)), None)
+
+    def find(self, username: str) -> UserRow | None:
+        """Return the user with this normalized name, or None."""
+        return next(iter(self._select("WHERE username = ?", username)), None)
+
+    def list_all(self) -> list[UserRow]:
+        """Return all users, oldest first."""
+        return self._select("ORDER BY id")
+
+    def delete(self, user_id: int) -> None:
+        """Delete a user and their passkeys."""
+        self._db.execute("DELETE FROM passkeys WHERE user_id = ?", (user_id,))
+        self._db.execute("DELETE FROM users WHERE id = ?", (user_id,))
+
+    def _select(self, clause: str, *parameters: object) -> list[UserRow]:
+        rows = self._db.execute(f"SELECT * FROM users {clause}", parameters)
+        return [UserRow(row[0], row[1], row[2], bool(row[3]), bool(row[4]), *row[5:]) for row in rows]
+
+    def save_passkey(self, passkey: PasskeyRow) -> None:
+        """Insert or replace a passkey."""
+        self._db.execute("INSERT OR REPLACE INTO passkeys VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(passkey))
+
+    def get_passkey(self, credential_id: bytes) -> PasskeyRow | None:
+        """Return the passkey with this ID, or None."""
+        row = self._db.execute("SELECT * FROM passkeys WHERE credential_id = ?", (credential_id,)).fetchone()
+        return None if row is None else PasskeyRow(*row)
+
+    def list_passkeys(self, user_id: int) -> list[PasskeyRow]:
+        """Return a user's passkeys, by label."""
+        rows = self._db.execute("SELECT * FROM passkeys WHERE user_id = ? ORDER BY label, credential_id", (user_id,))
+        return [PasskeyRow(*row) for row in rows]
+
+    def delete_passkey(self, user_id: int, credential_id: bytes) -> None:
+        """Delete a passkey if it belongs to this user."""
+        self._db.execute("DELETE FROM passkeys WHERE user_id = ? AND credential_id = ?", (user_id, credential_id))

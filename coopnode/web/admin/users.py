@@ -1,0 +1,110 @@
+"""Admin pages for users and the audit log."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+from markupsafe import Markup
+
+from coopnode.accounts import audit
+from coopnode.accounts.permissions import Permission, Role
+from coopnode.accounts.rpc_schemas import (
+    AddUser,
+    AuditPage,
+    ListAuditEntries,
+    ListUsers,
+    RemoveUser,
+    ResetUser,
+    SetUser,
+)
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.qr import render_qr_svg
+from coopnode.node.rpc_schemas import CreateLoginLink
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.api import catalog
+from coopnode.web.middleware import admin_sessions
+from coopnode.web.middleware.redirects import see_other
+
+PATH, AUDIT_LOG_PATH = "/admin/users", "/admin/audit-log"
+ENTRIES_PER_PAGE, MAX_PAGE = 50, 1_000_000
+_AUDIT_FILTERS = ("actor", "channel", "q", "since", "sensitive")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for user management and the audit log."""
+    node = admin.node
+
+    async def list_users(request: web.Request) -> web.StreamResponse:
+        """List the users, with forms to invite and change them."""
+        return await render(request, {}, FormErrors())
+
+    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
+        values = {"users": (await node.execute(ListUsers())).users, "form": form, "errors": errors}
+        return await admin.render_page(request, "admin/users.html", lambda *_: values, status=400 if errors else 200)
+
+    async def render_invitation(request: web.Request, username: str) -> web.StreamResponse:
+        link = await admin_sessions.create_login_link(node, CreateLoginLink(username, is_invitation=True))
+        url = link.urls[-1]
+        if not node.context.config.public_url:  # the address in the owner's browser is the best guess at one that works
+            url = url.replace(node.local_url, f"{request.scheme}://{request.host}", 1)
+        values = {"link": link, "url": url, "qr_code": Markup(render_qr_svg(url))}  # noqa: S704
+        return await admin.render_page(request, "admin/user_invitation.html", lambda *_: values)
+
+    async def invite_user(request: web.Request, form: Form) -> web.StreamResponse:
+        """Add a user and show their one-time link."""
+        errors = FormErrors()
+        with errors.catch("role"):
+            role = _parse_role(form)
+        if not errors:
+            with errors.catch("username"):
+                user = await node.execute(AddUser(form.get("username", ""), role, "can_vote" in form))
+                return await render_invitation(request, user.username)
+        return await render(request, form, errors)
+
+    async def change_user(request: web.Request, form: Form) -> web.StreamResponse:
+        """Change a user's role and right to vote, or disable, enable, reset or remove them, as `action` says."""
+        username, action = form.get("username", ""), form.get("action", "")
+        try:
+            if action == "reset":
+                if username == admin.get_user(request).username:
+                    raise InvalidInputError("Change your own credentials on your account page.")
+                return await render_invitation(request, (await node.execute(ResetUser(username))).username)
+            if action == "remove":
+                await node.execute(RemoveUser(username))
+            elif action in ("disable", "enable"):
+                await node.execute(SetUser(username, is_disabled=action == "disable"))
+            else:
+                await node.execute(SetUser(username, _parse_role(form), "can_vote" in form))
+        except NodeError as error:
+            return await render(request, {}, FormErrors({"": error.message}))
+        return see_other(PATH, done="user_changed")
+
+    async def show_audit_log(request: web.Request) -> web.StreamResponse:
+        """Show the audit log. Query parameters: `actor`, `channel`, `q`, `since`, `sensitive`, `page`."""
+        form, errors = {name: request.query.get(name, "").strip() for name in _AUDIT_FILTERS}, FormErrors()
+        page, result = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE), AuditPage([], 0)
+        actor, channel, text, since, sensitive = ("".join(filter(str.isprintable, value)) for value in form.values())
+        with errors.catch("since"):
+            offset = (page - 1) * ENTRIES_PER_PAGE
+            result = await node.execute(
+                ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset)
+            )
+        values = {"result": result, "form": form, "errors": errors, "page": page, "page_size": ENTRIES_PER_PAGE}
+        values["retention_days"] = audit.RETENTION_DAYS
+        return await admin.render_page(
+            request, "admin/audit_log.html", lambda *_: values, status=400 if errors else 200
+        )
+
+    yield admin.page_route(PATH, list_users, Permission.USERS_READ)
+    yield admin.form_route(PATH, invite_user, Permission.USERS_WRITE, fresh=True)
+    yield admin.form_route(f"{PATH}/change", change_user, Permission.USERS_WRITE, fresh=True)
+    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, Permission.AUDIT_READ)
+
+
+def _parse_role(form: Form) -> Role:
+    try:
+        return Role(form.get("role", ""))
+    except ValueError:
+        raise InvalidInputError("Choose a role.") from None
