@@ -60,6 +60,7 @@ LISTING_FIELDS = (
     "url",
     "image_urls",
     "images",
+    "image_alts",
 )
 """Listing fields that are returned unchanged. Price and currency are combined into `price`."""
 PROFILE_FIELDS = ("name", "text", "address", "country", "place", "phone", "email", "url", "languages", "opening_hours")

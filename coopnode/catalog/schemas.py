@@ -172,6 +172,7 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     url: Annotated[str, describe_field("Product page on the seller's website.")] = ""
     image_urls: tuple[str, ...] = ()
     images: Annotated[tuple[HexHash, ...], describe_field("SHA-256 hashes of the images.")] = ()
+    image_alts: Annotated[tuple[str, ...], describe_field("Alternative texts for `images`, then `image_urls`.")] = ()
     proof: Annotated[str, describe_field("With proof=1: the response of /api/v1/proof/listing, base64-encoded.")] = ""
     is_verified: Annotated[
         bool, describe_field("For upstream results: verified against a head signed by the seller.")

@@ -90,7 +90,7 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
         except InvalidInputError as error:
             error.for_field(f"sku{index}")
             raise
-        queue_listing(tx, variant.sku, variant.listing, is_published=request.is_published)
+        queue_listing(tx, variant.sku, variant.listing, is_published=variant.is_published)
         if variant.quantity_milli is not None:
             queue_quantity(tx, context, variant.sku, variant.quantity_milli)
     post_commit = own_records.publish_records(tx, context, ())

@@ -138,6 +138,8 @@ class VariantInput(Struct):
     """None leaves the stock as it is."""
     is_new: bool = False
     """Fail if the SKU is in use, instead of replacing that listing."""
+    is_published: bool | None = None
+    """None leaves an existing listing as it is, and publishes a new one."""
 
 
 class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):
@@ -145,8 +147,6 @@ class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):
 
     variants: Annotated[list[VariantInput], Meta(min_length=1)]
     removed_skus: tuple[str, ...] = ()
-    is_published: bool | None = None
-    """None leaves each listing as it is, and publishes new ones."""
 
 
 class ProductFailure(Struct):

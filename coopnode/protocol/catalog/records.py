@@ -277,6 +277,7 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "min_quantity": validation.integer(1, 10**9),
     "mpn": _LABEL,
     "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
+    "image_alts": validation.array(validation.text(0, 500), 1, 32),
     "image_urls": validation.array(validate_url, 1, 16),
     "images": validation.array(validation.binary(32), 1, 16),
     "price_minor": validation.integer(0, MAX_PRICE_MINOR),

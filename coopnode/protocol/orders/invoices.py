@@ -16,6 +16,9 @@ from coopnode.protocol.orders.models import EventBody, InvoicedItem, OrderInvoic
 from coopnode.protocol.orders.quantities import add_quantities, select_quantities
 from coopnode.protocol.orders.totals import PricedItem, TaxCategory, compute_total, get_tax_rate, is_tax_included
 
+EMPTY_DOCUMENT = "the document would be empty"
+"""Detail of the rejection of an invoice or credit note without content."""
+
 
 def apply_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
     """Apply an `invoice` event. Raises ProtocolError (out_of_range, limit_exceeded, total_mismatch)."""
@@ -127,7 +130,7 @@ def _build_document(
     if any(issued.number == body["number"] for issued in (*order.invoices, *order.credit_notes)):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"number {body['number']} is already in use")
     if not (items or shipping or reduced):
-        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "the document would be empty")
+        raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, EMPTY_DOCUMENT)
     priced = [*(_to_priced_item(order, item) for item in items), *(_price_reduction(order, item) for item in reduced)]
     return OrderInvoice(
         message_id,

@@ -21,6 +21,7 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.invoices import EMPTY_DOCUMENT
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide
@@ -81,6 +82,14 @@ def draft_invoice(
                 "Nothing was issued. Shipping was quoted without tax, so this rate would change the agreed total. "
                 "Enter an exemption reason if one applies, or set the product's rate and have it ordered again.",
                 code=INCOMPLETE_INVOICE,
+            ) from error
+        if error.detail == EMPTY_DOCUMENT and kind is OrderEventKind.INVOICE:
+            raise InvalidInputError(
+                "There is nothing to invoice: all accepted items are invoiced. To correct an invoice, void it first."
+            ) from error
+        if error.detail == EMPTY_DOCUMENT:
+            raise InvalidInputError(
+                "There is nothing to credit: no invoiced item was returned, canceled or reduced in price."
             ) from error
         raise
     issued = (updated.invoices if kind is OrderEventKind.INVOICE else updated.credit_notes)[-1]

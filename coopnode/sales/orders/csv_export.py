@@ -43,9 +43,15 @@ SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
 def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    order_filter = build_order_filter(
-        tx, catalog, ListOrders(request.side, status=request.status, query=request.query), context.env.now_ms()
+    filters = ListOrders(
+        request.side,
+        request.needs_action,
+        request.status,
+        request.query,
+        payment=request.payment,
+        created_since_ms=request.created_since_ms,
     )
+    order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
     order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), sort="date")
     output = io.StringIO()

@@ -45,7 +45,7 @@ _DELIVERY_ERRORS: dict[str, Message] = {
 
 def get_status_label(status: str) -> str:
     labels = {
-        OrderStatus.REQUESTED: _("quote requested"),
+        OrderStatus.REQUESTED: _("checking availability"),
         OrderStatus.QUOTED: _("quoted"),
         OrderStatus.ORDERED: _("ordered"),
         OrderStatus.ACCEPTED: _("accepted"),
@@ -103,13 +103,15 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
     body = event.message.body
     match event.kind:
         case OrderEventKind.REQUEST_QUOTE:
-            return _("Quote requested")
+            return _("Checkout started")
         case OrderEventKind.QUOTE:
             lowest_minor = min(
                 (compute_quote_total(body, number).total_minor for number in range(len(body["shipping_methods"]))),
                 default=0,
             )
-            return _("Quoted from {amount}", amount=format_money(lowest_minor, body["currency"]))
+            return _(
+                "Price and availability confirmed, from {amount}", amount=format_money(lowest_minor, body["currency"])
+            )
         case OrderEventKind.PLACE_ORDER:
             return _("Order placed for {amount}", amount=_format_amount(order, body["total_minor"]))
         case OrderEventKind.ACCEPT:

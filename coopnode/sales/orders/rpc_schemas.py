@@ -419,6 +419,9 @@ class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
     offset: int = 0
     accounting: bool = False
     """Export invoices and credit notes by tax rate, payments and refunds, instead of order lines."""
+    needs_action: bool = False
+    payment: str = ""
+    created_since_ms: int | None = None
 
 
 class SavedReply(Struct):

@@ -15,18 +15,21 @@ from coopnode.goal_rooms import rfq_responses
 from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.views import GovernanceView
+from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import (
+    GetSalesSummary,
     ListOrders,
 )
 from coopnode.sales.storefronts.licenses import list_licenses
 from coopnode.sales.storefronts.rpc_schemas import ListLicenses
 from coopnode.storage import Transaction
-from coopnode.web.admin import joining, onboarding
+from coopnode.web.admin import joining, lists, onboarding
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.monitoring import peer_status
@@ -46,6 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return see_other(joining.PATH)
         report = await connectivity.get_report(node)
         liveness_report = await liveness.get_report(node)
+        period_starts = await lists.get_period_starts(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id)
@@ -54,6 +58,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "shop": shop,
                 "orders": order_operations.list_orders(
                     tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
+                ),
+                "sales": order_operations.get_sales_summary(
+                    tx, node.context, GetSalesSummary([*period_starts.values()])
+                ),
+                "low_stock": inventory_operations.list_inventory(
+                    tx, node.context, ListInventory(MAX_DASHBOARD_ITEMS, stock="low", is_published=True, sort="stock")
                 ),
                 "polls": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),

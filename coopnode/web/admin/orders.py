@@ -33,13 +33,12 @@ from coopnode.sales.orders.rpc_schemas import (
     SubmitOrderAction,
 )
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
-from coopnode.web.admin import order_forms
+from coopnode.web.admin import lists, order_forms
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/orders"
-ORDERS_PER_PAGE = 30
 EXPORT_BATCH_SIZE = 200
 NEEDS_ACTION = "needs_action"
 """Value of the `status` filter that selects the orders waiting for this member's action."""
@@ -49,13 +48,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the order management routes."""
 
     async def list_orders(request: web.Request) -> web.StreamResponse:
-        """List orders. Query parameters: `side`, `status`, `q`, `offset`."""
-        filters = _parse_filters(request)
-        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
-        list_request = replace(filters, limit=ORDERS_PER_PAGE, offset=offset)
-        if filters.status == NEEDS_ACTION:
-            list_request = replace(list_request, status="all", needs_action=True)
-        values = {"order_list": await admin.node.execute(list_request), "filters": filters, "limit": ORDERS_PER_PAGE}
+        """List orders. Query parameters: `side`, `status`, `payment`, `days`, `q`, `sort`, `page`."""
+        filters, page = await _parse_filters(admin, request), lists.parse_page(request)
+        query = {name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort")}
+        values = {
+            "order_list": await admin.node.execute(
+                replace(filters, limit=lists.PAGE_SIZE, offset=(page - 1) * lists.PAGE_SIZE)
+            ),
+            "form": query | {"q": filters.query},
+            "page": page,
+            "page_size": lists.PAGE_SIZE,
+        }
         return await admin.render_page(request, "admin/orders.html", lambda *_: values)
 
     async def show_order(request: web.Request) -> web.StreamResponse:
@@ -129,15 +132,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/pick_list.html", lambda *_: {"pick_list": pick_list})
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
-        """Download orders as CSV, one row per line item. Query parameters: `side`, `status`, `q`, `accounting`."""
-        filters, offset = _parse_filters(request), 0
+        """Download orders as CSV, one row per line item. Takes the list's filters and `accounting`."""
+        filters, offset = await _parse_filters(admin, request), 0
         headers = {
             "Content-Type": "text/csv; charset=utf-8",
             "Content-Disposition": 'attachment; filename="orders.csv"',
             "Cache-Control": "no-store",
         }
         export = ExportOrders(
-            filters.side, filters.status, filters.query, EXPORT_BATCH_SIZE, accounting="accounting" in request.query
+            filters.side,
+            filters.status,
+            filters.query,
+            EXPORT_BATCH_SIZE,
+            accounting="accounting" in request.query,
+            needs_action=filters.needs_action,
+            payment=filters.payment,
+            created_since_ms=filters.created_since_ms,
         )
         batch = await admin.node.execute(export)  # invalid filters must fail before streaming starts
         response = web.StreamResponse(headers=headers)
@@ -192,10 +202,15 @@ def _get_side(request: web.Request) -> str:
     return request.query.get("side", "")
 
 
-def _parse_filters(request: web.Request) -> ListOrders:
+async def _parse_filters(admin: AdminAuth, request: web.Request) -> ListOrders:
     """Return the order filters from the query string."""
+    status, days = request.query.get("status") or "placed", request.query.get("days", "")
     return ListOrders(
         side=_get_side(request) or OrderSide.SELLER.value,
-        status=request.query.get("status", "placed"),
+        needs_action=status == NEEDS_ACTION,
+        status="all" if status == NEEDS_ACTION else status,
         query=catalog.parse_search_text(request).strip(),
+        payment=request.query.get("payment", ""),
+        created_since_ms=(await lists.get_period_starts(admin.node)).get(days) if days else None,
+        sort=request.query.get("sort") or "-date",
     )

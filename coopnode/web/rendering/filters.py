@@ -333,14 +333,15 @@ def get_listing_path(listing: Json) -> str:
     return f"/listing/{listing['member']}/{quote(listing['sku'], safe='')}"
 
 
-def get_image_path(listing: Json, size: str = "small") -> str:
-    """Return the versioned local URL of a listing's first image, or "" if it has none."""
-    if not image_processing.get_image_source(listing) or listing.get(
+def get_image_path(listing: Json, size: str = "small", index: int = 0) -> str:
+    """Return the versioned local URL of one of a listing's images, or "" if it has none."""
+    if not image_processing.get_image_source(listing, index) or listing.get(
         "is_verified"
     ):  # forwarded listings are not stored here
         return ""
     path = get_listing_path(listing).replace("/listing/", "/image/", 1)
-    return f"{path}{'&' if '?' in path else '?'}size={size}&v={image_processing.get_image_version(listing)}"
+    query = f"size={size}&v={image_processing.get_image_version(listing, index)}" + (f"&n={index}" if index else "")
+    return f"{path}{'&' if '?' in path else '?'}{query}"
 
 
 def get_hostname(url: str) -> str:
@@ -385,6 +386,7 @@ def get_geo_uri(place: SearchLocation) -> str:
 
 FILTERS: dict[str, Callable[..., Any]] = {
     "age": format_age,
+    "as_options": lambda values: [(value, value) for value in values],
     "avatar_class": get_avatar_class,
     "base_price": format_base_price,
     "date": format_date,
@@ -400,6 +402,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "gross_price_minor": get_gross_price_minor,
     "hostname": get_hostname,
     "image_path": get_image_path,
+    "image_sources": image_processing.list_image_sources,
     "initial": get_initial,
     "integer": count,
     "item_quantity": shopping_labels.format_item_quantity,

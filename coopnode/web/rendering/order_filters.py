@@ -95,7 +95,9 @@ def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
     is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup"
     statuses = {
         "requested": BuyerOrderStatus(
-            _("quote requested"), STYLE_NEUTRAL, _("The seller is calculating the price. This takes a moment.")
+            _("checking availability"),
+            STYLE_NEUTRAL,
+            _("The shop is confirming price and availability. This takes a moment."),
         ),
         "quoted": BuyerOrderStatus(
             _("action needed"), STYLE_ACTION, _("The order has changed since you saw it. Review and confirm it.")

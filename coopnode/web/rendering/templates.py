@@ -190,6 +190,7 @@ async def render_page(
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "request_path": request.path,
+            "request_query": request.rel_url.raw_query_string,
             "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
             "alerts": get_alerts(tx, node.context, is_public=not is_logged_in),

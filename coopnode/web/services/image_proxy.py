@@ -37,6 +37,7 @@ YEAR_S, HOUR_S = 365 * 86_400, 3_600
 IMAGE_CONTENT_TYPE = "image/webp"
 MAX_CONCURRENT_RESIZES = 2
 """Decoding takes tens of milliseconds of CPU time, and large images use a lot of memory."""
+MAX_IMAGE_INDEX = 31
 NOT_FOUND_MESSAGE = "Image not found."
 _HASH = re.compile(r"[0-9a-f]{64}")
 
@@ -63,14 +64,15 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return _image_response(data, YEAR_S)
 
     async def get_listing_image(request: web.Request) -> web.Response:
-        """Return a listing's first image in size `small` or `large`."""
+        """Return a listing's image number `n`, counted from 0, in size `small` or `large`."""
         member_id, sku = catalog.parse_listing_path(request)
+        index = catalog.parse_int_param(request, "n", 0, 0, MAX_IMAGE_INDEX)
         size_px = SIZES.get(request.query.get("size", ""), THUMBNAIL_SIZE_PX)
         listing = await node.read(lambda tx: CatalogReader(tx, node.context, catalog_cache).get_listing(member_id, sku))
-        source = None if listing is None or not node.context.config.images else get_image_source(listing)
+        source = None if listing is None or not node.context.config.images else get_image_source(listing, index)
         if source is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}) else HOUR_S
+        max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}, index) else HOUR_S
         return _image_response(await get_resized(member_id, source, size_px), max_age_s)
 
     async def get_storefront_logo(request: web.Request) -> web.Response:

@@ -1,5 +1,5 @@
-// Admin pages: saves a stock quantity on change without a page load, and enables print buttons. Without JavaScript,
-// each quantity has a submit button and printing uses the browser menu.
+// Shortcuts for the admin pages, all of which also work without JavaScript: saving a stock quantity without a page
+// load, applying filters at once, selecting all rows, marking unsaved changes, and printing.
 "use strict";
 document.documentElement.classList.add("js");
 const statusMessage = document.getElementById("save-status");
@@ -50,3 +50,22 @@ for (const button of document.querySelectorAll("button[data-copy]")) {
     button.textContent = button.dataset.copied;
   });
 }
+for (const select of document.querySelectorAll("[data-auto-submit] select")) {
+  select.addEventListener("change", () => select.form.requestSubmit());
+}
+
+for (const selectAll of document.querySelectorAll("[data-select-all]")) {
+  const table = selectAll.closest("table");
+  const rows = [...table.querySelectorAll("tbody .select input")];
+  selectAll.hidden = false;
+  table.addEventListener("change", ({ target }) => {
+    if (target === selectAll) for (const row of rows) row.checked = selectAll.checked;
+    selectAll.checked = rows.every((row) => row.checked);
+    selectAll.indeterminate = !selectAll.checked && rows.some((row) => row.checked);
+  });
+}
+
+const saveBar = document.querySelector(".save-bar");
+if (saveBar) document.getElementById("product").addEventListener("input", () => saveBar.classList.add("unsaved"));
+
+document.querySelector("[aria-invalid=true]")?.focus();

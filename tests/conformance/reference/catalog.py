@@ -99,6 +99,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "language": text_field(2, 35),
             "min_quantity": integer(1, 10**9),
             "pack_milli": integer(1, 10**15),
+            "image_alts": array_of(1, 32, text_field(0, 500)),
             "image_urls": array_of(1, 16, URL),
             "images": array_of(1, 16, KEY),
             "price_minor": integer(0, 10**15),

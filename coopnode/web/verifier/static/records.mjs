@@ -77,6 +77,7 @@ const RECORD_SCHEMAS = {
       min_quantity: integer(1, 10 ** 9),
       mpn: text(1, 100),
       pack_milli: integer(1, MAX_AMOUNT),
+      image_alts: array(1, 32, text(0, 500)),
       image_urls: array(1, 16, validateUrl),
       images: array(1, 16, binary(32)),
       price_minor: integer(0, MAX_AMOUNT),

@@ -1,0 +1,57 @@
+"""What the admin's lists share: page numbers, selections and reporting periods."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta, tzinfo
+
+from aiohttp import web
+from yarl import URL
+
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.node.runtime import NodeRuntime
+from coopnode.shopping import opening_hours
+from coopnode.web.admin.auth import Form
+from coopnode.web.api import catalog
+from coopnode.web.middleware.redirects import see_other
+
+PAGE_SIZE = 50
+PERIOD_DAYS = ("1", "7", "30")
+"""The reporting periods, in calendar days up to and including today."""
+
+
+def parse_page(request: web.Request) -> int:
+    """Return the `page` parameter, counted from 1. Raises InvalidInputError."""
+    return catalog.parse_int_param(request, "page", 1, 1, 1_000_000)
+
+
+def parse_selection(text: str) -> list[str]:
+    """Return the IDs or SKUs of the checked rows, given one per line. Raises InvalidInputError."""
+    selection = list(dict.fromkeys(filter(None, text.split("\n"))))
+    if not 1 <= len(selection) <= PAGE_SIZE:
+        raise InvalidInputError("Select between 1 and {limit} rows first.", limit=PAGE_SIZE)
+    return selection
+
+
+def get_list_url(path: str, form: Form, **parameters: str) -> str:
+    """Return the URL of the list that a form came from, whose query string is in the field `list`."""
+    return str(URL(path).with_query(form.get("list", "")).without_query_params("done").update_query(parameters))
+
+
+def return_to_list(path: str, form: Form, done: str) -> web.Response:
+    """Redirect to the list that a form came from, with its filters and a flash message."""
+    return see_other(get_list_url(path, form, done=done))
+
+
+async def get_period_starts(node: NodeRuntime) -> dict[str, int]:
+    """Return when each period starts: at midnight where the shop is, or in UTC if its profile has no coordinates."""
+
+    def get_time_zone(reader: CatalogReader) -> tzinfo:
+        place = reader.get_member(node.context.member_id)["profile"].get("place")
+        return (place and opening_hours.get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"]))) or UTC
+
+    zone = await node.read(lambda tx: get_time_zone(CatalogReader(tx, node.context)))
+    now = datetime.fromtimestamp(node.context.env.now_ms() // 1_000, zone)
+    midnight = now.replace(hour=0, minute=0, second=0)
+    return {days: int((midnight - timedelta(days=int(days) - 1)).timestamp()) * 1_000 for days in PERIOD_DAYS}

@@ -1,0 +1,135 @@
+"""The product editor: details, images and variants in one form that works without JavaScript.
+
+A rejected form is shown again with everything that was entered, including uploaded images.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog import barcode_lookup
+from coopnode.catalog.barcode_lookup import BarcodeLookupResult
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.schemas import Json
+from coopnode.inventory.rpc_schemas import GetProductVariants, SaveProduct
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.images import ImageUploader
+from coopnode.web.admin.inventory import EDITOR_PATH, list_categories
+from coopnode.web.admin.product_form import MAX_OPTIONS, ProductForm, format_listing
+from coopnode.web.middleware.redirects import see_other
+
+MAX_FORM_BYTES = 4 * MAX_IMAGE_BYTES
+
+
+class ProductEditor:
+    """Handlers of the product editor. The parameter or field `sku` names the product, and is empty for a new one."""
+
+    def __init__(self, admin: AdminAuth) -> None:
+        self._admin, self._node = admin, admin.node
+        self._uploader = ImageUploader(admin.node)
+
+    async def show(self, request: web.Request) -> web.StreamResponse:
+        """Show a product. For a new one, `gtin` fills in what other members publish about that barcode."""
+        if sku := request.query.get("sku", ""):
+            return await self._render(request, sku, (await self._load(sku))[0], FormErrors())
+        errors, lookup = FormErrors(), None
+        if gtin := request.query.get("gtin", "").strip():
+            with errors.catch():
+                lookup = await self._look_up_barcode(gtin)
+        product = ProductForm(format_listing(lookup.fields if lookup else {}))
+        product.rows[0].gtin = lookup.gtin if lookup else ""
+        return await self._render(request, "", product, errors, barcode_lookup=lookup)
+
+    async def submit(self, request: web.Request, form: Form) -> web.StreamResponse:
+        """Save the product. `command` names the button that was pressed, if it was not Save."""
+        sku, command = form.get("sku", ""), form.get("command", "")
+        before, saved = await self._load(sku) if sku else (None, {})
+        product, errors = ProductForm.from_submission(form), FormErrors()
+        new_values = [form.get(f"new_values{option}", "") for option in range(MAX_OPTIONS)]
+        product.add_option_values(new_values, errors)
+        pending = {f"new_values{option}": text for option, text in enumerate(new_values) if errors}
+        product.edit_images(command)
+        await self._add_images(request, form, product, errors)
+        # New variants need their prices and stock first, and a new product is not created before Save is pressed.
+        if command != "add_variants" and (sku or not command):
+            save = product.build_request(before, saved, errors)
+            if save is not None and await self._save(save, product, errors):
+                kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
+                return see_other(EDITOR_PATH, sku=kept_sku, done="product_saved")
+        return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True)
+
+    async def _save(self, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
+        try:
+            await self._node.execute(save)
+        except NodeError as error:
+            # The request leaves out removed rows, so its indexes differ from the form's.
+            kept = [f"sku{index}" for index, row in enumerate(product.rows) if not row.is_removed]
+            errors[{f"sku{index}": name for index, name in enumerate(kept)}.get(error.field, "")] = error.message
+        return not errors
+
+    async def _load(self, sku: str) -> tuple[ProductForm, dict[str, Json]]:
+        """Return a saved product's form, and its listings by SKU."""
+        variants = (await self._node.execute(GetProductVariants(sku))).variants
+        item = next(variant for variant in variants if variant.sku == sku)
+        return ProductForm.from_listings(item, variants), {variant.sku: variant.listing for variant in variants}
+
+    async def _add_images(self, request: web.Request, form: Form, product: ProductForm, errors: FormErrors) -> None:
+        for upload in (await request.post()).getall("file", []):
+            if isinstance(upload, web.FileField):
+                with upload.file, errors.catch("file"):
+                    try:
+                        product.add_image((await self._uploader.store(upload.file)).hex())
+                    except InvalidInputError as error:
+                        raise InvalidInputError("{name}: {reason}", name=upload.filename, reason=error) from error
+        if form.get("suggested_image"):
+            with errors.catch("file"):
+                product.add_image(form["suggested_image"])
+
+    async def _look_up_barcode(self, gtin: str) -> BarcodeLookupResult:
+        context = self._node.context
+        search_service = SearchService(self._node.indexer, context)
+        return await self._node.read(
+            lambda tx: barcode_lookup.look_up_barcode(search_service, tx, CatalogReader(tx, context), gtin)
+        )
+
+    async def _render(
+        self,
+        request: web.Request,
+        sku: str,
+        product: ProductForm,
+        errors: FormErrors,
+        *,
+        pending: Form | None = None,
+        **values: object,
+    ) -> web.StreamResponse:
+        """Render the editor. *pending* holds entered option values that have not become variants."""
+        currency = product.values["currency"] or self._node.context.config.currency
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "sku": sku,
+                "product": product,
+                "form": {**product.values, "currency": currency, **(pending or {})},
+                "errors": errors,
+                "categories": list_categories(tx),
+                "listing": catalog.get_listing(self._node.context.member_id, sku) if sku else None,
+                "barcode_lookup": None,
+                "is_unsaved": False,
+            } | values
+
+        return await self._admin.render_page(request, "admin/product_form.html", build, status=400 if errors else 200)
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the product editor."""
+    editor = ProductEditor(admin)
+    yield admin.page_route(EDITOR_PATH, editor.show, Permission.PRODUCTS_READ)
+    yield admin.form_route(EDITOR_PATH, editor.submit, Permission.PRODUCTS_WRITE, max_bytes=MAX_FORM_BYTES)
