@@ -5,6 +5,7 @@ The data comes from the Unicode CLDR through Babel. Names are in the current loc
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
@@ -17,6 +18,7 @@ Choices = Sequence[tuple[str, str]]
 
 _NOT_COUNTRIES = frozenset({"AC", "CP", "CQ", "DG", "EA", "EU", "EZ", "IC", "QO", "TA", "UN", "XA", "XB", "ZZ"})
 """CLDR territories that are not in ISO 3166-1. Kosovo (XK) is kept, because banks and carriers use it."""
+_LANGUAGE_TAG = re.compile(r"([A-Za-z]{2,3})((?:-[A-Za-z0-9]{2,8})*)")
 
 
 def list_countries(codes: Iterable[str] | None = None) -> Choices:
@@ -52,7 +54,9 @@ def parse_country(text: str) -> str:
 
 def parse_currency(text: str) -> str:
     """Return the ISO 4217 code for a code or a name: "eur", "Swiss franc". Raises InvalidInputError otherwise."""
-    if code := _find_code(text, _list_currencies):
+    if (code := text.strip().upper()) in i18n.get_cldr_locale(i18n.ENGLISH).currencies:
+        return code  # also a withdrawn currency, which old records may use
+    if code := _find_code(text, _list_currencies) or "":
         return code
     raise InvalidInputError(
         "'{text}' is not a currency. Use its three-letter code, such as EUR.", text=truncate_input(text)
@@ -60,7 +64,10 @@ def parse_currency(text: str) -> str:
 
 
 def parse_language(text: str) -> str:
-    """Return the ISO 639-1 code for a code or a name: "DE", "German". Raises InvalidInputError otherwise."""
+    """Return the language tag for a tag or a name: "DE", "de-CH", "German". Raises InvalidInputError otherwise."""
+    tag = _LANGUAGE_TAG.fullmatch(text.strip())
+    if tag and tag[1].lower() in i18n.get_cldr_locale(i18n.ENGLISH).languages:
+        return tag[1].lower() + tag[2]
     if code := _find_code(text, _list_languages):
         return code
     raise InvalidInputError(

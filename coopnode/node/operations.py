@@ -8,6 +8,7 @@ from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
+from coopnode.common import regions
 from coopnode.common.i18n import _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -121,6 +122,10 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> t
     record = msgspec.to_builtins(request.profile)
     if request.profile.opening_hours is not None:
         record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)
+    if request.profile.country:
+        record["country"] = regions.parse_country(request.profile.country)
+    if request.profile.languages:
+        record["languages"] = list(dict.fromkeys(map(regions.parse_language, request.profile.languages)))
     post_commit = own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
     return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
 

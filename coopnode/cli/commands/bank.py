@@ -8,6 +8,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
 from coopnode.sales.bank.rpc_schemas import (
     PAGE_SIZE,
@@ -46,7 +47,9 @@ def bank() -> None:
 @click.option(
     "--date-format", type=click.Choice(("dmy", "mdy", "ymd")), help="For CSV: the order of day, month and year."
 )
-@click.option("--currency", default="", help="For CSV files that do not name it. Default: the configured currency.")
+@click.option(
+    "--currency", default="", type=CURRENCY, help="For CSV files that do not name it. Default: the configured currency."
+)
 @click.option(
     "--ignore-balances", is_flag=True, help="Import even if the entries do not add up to the closing balance."
 )

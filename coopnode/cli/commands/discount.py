@@ -8,6 +8,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.sales.discounts.rpc_schemas import DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
 
@@ -24,7 +25,7 @@ def discount() -> None:
 @click.argument("name")
 @click.option("--percent", default="", help="Percentage off, such as 10 or 7.5.")
 @click.option("--price", default="", help="Fixed unit price, instead of a percentage.")
-@click.option("--currency", default="", help="Currency of the price. Default: the configured currency.")
+@click.option("--currency", default="", type=CURRENCY, help="Currency of the price. Default: the configured currency.")
 @click.option(
     "--member",
     "members",

@@ -11,6 +11,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands.inventory_import import print_differences
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
 from coopnode.inventory.feeds.rpc_schemas import (
     AcceptFeedChanges,
@@ -61,7 +62,9 @@ def feed() -> None:
     help="How to handle products missing from the source: remove, sold-out or keep.",
 )
 @click.option("--format", "format_name", default="auto", show_default=True, help="File format, as in `stock import`.")
-@click.option("--currency", default="", help="Currency for prices without one. Default: the configured currency.")
+@click.option(
+    "--currency", default="", type=CURRENCY, help="Currency for prices without one. Default: the configured currency."
+)
 @click.option("--database", default="", help="Database name, if the Odoo server has several.")
 @click.option(
     "--credentials", "prompt_credentials", is_flag=True, help="Prompt for credentials. Always on for web shops."

@@ -9,6 +9,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import LANGUAGE
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.content_rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 
@@ -20,7 +21,7 @@ def guide() -> None:
 
 
 @guide.command("list")
-@click.option("--language", default="en", show_default=True, help="Preferred language.")
+@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
 @json_option
 @with_examples("coopnode guide list --language de")
 @pass_state
@@ -51,7 +52,7 @@ def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
 
 @guide.command("show")
 @click.argument("name")
-@click.option("--language", default="en", show_default=True, help="Preferred language.")
+@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
 @click.option("--version", type=click.IntRange(1), help="Number of an earlier version.")
 @json_option
 @with_examples("coopnode guide show opening-a-shop", "coopnode guide show opening-a-shop --version 1")
@@ -80,7 +81,7 @@ def show_guide(state: CliContext, name: str, language: str, version: int | None,
 @click.argument("file", type=click.Path(path_type=Path, allow_dash=True))
 @click.option("--title", default="", help="Title. Default: the first line, if it starts with #.")
 @click.option("--name", default="", help="URL slug. Default: the file name.")
-@click.option("--language", default="en", show_default=True, help="Language of the text.")
+@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Language of the text.")
 @click.option("--note", default="", help="Summary of the changes in this version.")
 @click.option("--members-only", is_flag=True, help="Hide the guide from guests.")
 @json_option
@@ -119,7 +120,7 @@ def set_guide(
 
 @guide.command("remove")
 @click.argument("name")
-@click.option("--language", default="", help="Remove only this translation.")
+@click.option("--language", default="", type=LANGUAGE, help="Remove only this translation.")
 @json_option
 @with_examples("coopnode guide remove opening-a-shop")
 @pass_state

@@ -24,6 +24,7 @@ from coopnode.cli.context import (
     read_passphrase_from_env,
     with_examples,
 )
+from coopnode.cli.option_types import COUNTRY, CURRENCY, LANGUAGE
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members.rpc_schemas import RecoverySheet
@@ -54,7 +55,7 @@ class CreatedNode(Struct):
     show_default=True,
     help="Have the router open a port for other members. With 'ask', the first `coopnode run` on a terminal asks.",
 )
-@click.option("--currency", default="EUR", show_default=True, help="Default currency (ISO 4217).")
+@click.option("--currency", default="EUR", show_default=True, type=CURRENCY, help="Default currency (ISO 4217).")
 @click.option(
     "--passphrase",
     "encrypt",
@@ -256,11 +257,11 @@ def show_profile(state: CliContext, *, as_json: bool) -> None:
 @click.option("--name", help="Business name. Default: the configured name.")
 @click.option("--description", "text", help="Short description of the business.")
 @click.option("--address", help="Postal address.")
-@click.option("--country", help="Two-letter country code (ISO 3166-1).")
+@click.option("--country", type=COUNTRY, help="Country: its name or two-letter code.")
 @click.option("--email", help="Email address.")
 @click.option("--phone", help="Phone number.")
 @click.option("--url", help="Website, starting with https:// or http://.")
-@click.option("--language", "languages", multiple=True, help="A language you speak. Repeatable.")
+@click.option("--language", "languages", multiple=True, type=LANGUAGE, help="A language you speak. Repeatable.")
 @click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
 @click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
 @json_option

@@ -9,6 +9,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands import inventory_export, inventory_import
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.inventory.rpc_schemas import (
     AddListing,
@@ -47,7 +48,7 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
 @click.argument("sku")
 @click.argument("title", default="")
 @click.option("--price", help="Price, such as 4.20.")
-@click.option("--currency", help="Currency of the price. Default: the configured currency.")
+@click.option("--currency", type=CURRENCY, help="Currency of the price. Default: the configured currency.")
 @click.option("--quantity", help="Stock quantity, such as 12 or 2.5.")
 @click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code.")
 @click.option("--per", "base_quantity", help="Number of units that the price is for, such as 100.")

@@ -19,6 +19,7 @@ from msgspec.structs import asdict
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.inventory.importers import pipeline as import_pipeline
@@ -47,7 +48,7 @@ _PROGRESS_ROWS = 100
 )
 @click.option("--map", "interactive", is_flag=True, help="Review and correct the column mapping interactively.")
 @click.option("--column", "changes", multiple=True, metavar="NAME=FIELD", help="Map a column to a field: VK=price.")
-@click.option("--currency", help="Currency for prices without one. Default: the configured currency.")
+@click.option("--currency", type=CURRENCY, help="Currency for prices without one. Default: the configured currency.")
 @click.option("--keep-going", is_flag=True, help="Import the valid rows even if some are invalid.")
 @click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
 @json_option
@@ -77,7 +78,7 @@ def import_inventory(
 
     state.data_dir.check_exists()
     _check_readable(file)
-    currency_code = (currency or config.load_config(state.data_dir.config).currency).upper()
+    currency_code = currency or config.load_config(state.data_dir.config).currency
     if not re.fullmatch("[A-Z]{3}", currency_code):
         raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency_code[:40])
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:

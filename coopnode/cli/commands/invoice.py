@@ -7,6 +7,7 @@ from msgspec.structs import asdict
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import COUNTRY
 from coopnode.common.rpc import parse_request
 from coopnode.sales.invoices.rpc_schemas import (
     GetInvoiceSettings,
@@ -47,7 +48,7 @@ def invoice_settings() -> None:
 @click.option("--address", help="Street and number.")
 @click.option("--postcode", help="Postcode.")
 @click.option("--city", help="City.")
-@click.option("--country", help="Two-letter country code (ISO 3166-1).")
+@click.option("--country", type=COUNTRY, help="Country: its name or two-letter code.")
 @click.option("--email", help="Contact email address.")
 @click.option("--phone", help="Contact phone number.")
 @click.option("--vat-id", help="VAT ID, such as DE136695976.")

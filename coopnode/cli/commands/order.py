@@ -22,6 +22,7 @@ from coopnode.cli.commands.order_actions import (
     print_order,
 )
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.sales.invoices.rpc_schemas import (
@@ -227,7 +228,7 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @click.argument("member")
 @click.argument("items", nargs=-1, required=True)
 @click.option("--max-total", help="Order immediately if the total, including shipping, is at most this amount.")
-@click.option("--currency", help="Currency of --max-total. Default: the configured currency.")
+@click.option("--currency", type=CURRENCY, help="Currency of --max-total. Default: the configured currency.")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
 @address_options("", "Shipping address")
 @address_options("billing-", "Billing address")
@@ -271,7 +272,7 @@ def buy_items(
     )
     price_limit = None
     if max_total is not None:
-        currency = (currency or config.load_config(state.data_dir.config).currency).upper()
+        currency = currency or config.load_config(state.data_dir.config).currency
         price_limit = OrderPriceLimit(parse_amount_option(max_total, currency), currency, shipping_method)
     response = state.execute_and_broadcast(
         BuyItems(

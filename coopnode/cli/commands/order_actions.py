@@ -10,6 +10,8 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
+from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
@@ -41,7 +43,7 @@ _ADDRESS_OPTIONS = {
     "postcode": "postcode",
     "city": "city",
     "region": "state or province code, such as NY",
-    "country": "two-letter country code (ISO 3166-1)",
+    "country": "country name or two-letter code",
 }
 _EVENTS_WITH_AMOUNTS = frozenset(
     {
@@ -103,13 +105,18 @@ def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddr
     """Return the address that was entered with `address_options`, or None if there is none."""
     name, street, postcode, city, region, country = values = [options[prefix + name] for name in _ADDRESS_OPTIONS]
     address = PostalAddress(
-        name=name, street=street, postcode=postcode, city=city, region=region.upper(), country=country.upper()
+        name=name,
+        street=street,
+        postcode=postcode,
+        city=city,
+        region=region.upper(),
+        country=country and regions.parse_country(country),
     )
     return address if any(values) else None
 
 
 def _currency_option(function: F) -> F:
-    return click.option("--currency", help="Currency of --amount, if it is not the order's.")(function)
+    return click.option("--currency", type=CURRENCY, help="Currency of --amount, if it is not the order's.")(function)
 
 
 # Seller actions
@@ -258,7 +265,7 @@ def confirm_payment(
         name,
         "confirm_payment",
         SELLER,
-        {"method": method, "currency": currency and currency.upper()},
+        {"method": method, "currency": currency},
         amount=amount,
         as_json=as_json,
     )
@@ -291,7 +298,7 @@ def record_refund(
         name,
         "refund",
         SELLER,
-        {"method": method, "currency": currency and currency.upper()},
+        {"method": method, "currency": currency},
         keep_price=keep_price,
         amount=amount,
         as_json=as_json,

@@ -11,6 +11,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands.order_actions import parse_amount_option
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
@@ -39,7 +40,7 @@ def payment() -> None:
 @click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
 @click.option("--url", default="", help="For link: the address of your payment page.")
 @click.option("--text", default="", help="Instructions for the buyer.")
-@click.option("--currency", default="", help="Offer the method only for orders in this currency.")
+@click.option("--currency", default="", type=CURRENCY, help="Offer the method only for orders in this currency.")
 @click.option("--members-only", is_flag=True, help="Do not offer the method to guests.")
 @json_option
 @with_examples(

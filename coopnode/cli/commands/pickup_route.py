@@ -6,6 +6,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.sales.shipping.rpc_schemas import (
     ListPickupRoutes,
@@ -33,7 +34,7 @@ def pickup_route() -> None:
 @click.option("--fee", required=True, help="Base fee per route, such as 2.00.")
 @click.option("--per-stop", default="0", help="Fee per seller visited.")
 @click.option("--per-km", default="0", help="Fee per started kilometer, from you via the sellers to the buyer.")
-@click.option("--currency", help="Currency of these fees. Default: the configured currency.")
+@click.option("--currency", type=CURRENCY, help="Currency of these fees. Default: the configured currency.")
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
 @click.option("--max-kg", "max_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
 @click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
@@ -61,7 +62,7 @@ def set_pickup_route(
     """
     from coopnode.common import config
 
-    currency = (currency or config.load_config(state.data_dir.config).currency).upper()
+    currency = currency or config.load_config(state.data_dir.config).currency
     request = SetPickupRoute(
         name=name,
         fee_minor=parse_price_input(fee, currency),

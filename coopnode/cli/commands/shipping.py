@@ -6,6 +6,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import COUNTRY, CURRENCY
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
 from coopnode.sales.shipping.rpc_schemas import (
@@ -29,9 +30,11 @@ def shipping() -> None:
 @click.option("--fee", required=True, help="Shipping rate per order, such as 5.90; 0 for free shipping.")
 @click.option("--free-from", help="Order value from which shipping is free.")
 @click.option("--minimum", help="Minimum order value.")
-@click.option("--currency", help="Currency of these amounts. Default: the configured currency.")
+@click.option("--currency", type=CURRENCY, help="Currency of these amounts. Default: the configured currency.")
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
-@click.option("--country", "countries", multiple=True, help="Two-letter country code (ISO 3166-1). Repeatable.")
+@click.option(
+    "--country", "countries", multiple=True, type=COUNTRY, help="Country: its name or two-letter code. Repeatable."
+)
 @click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
 @click.option(
     "--over", "weight_rates", multiple=True, metavar="KG=FEE", help="Rate for orders heavier than KG. Repeatable."
@@ -67,7 +70,7 @@ def set_shipping_method(
     """
     from coopnode.common import config
 
-    currency = (currency or config.load_config(state.data_dir.config).currency).upper()
+    currency = currency or config.load_config(state.data_dir.config).currency
     request = SetShippingMethod(
         name=name,
         fee_minor=parse_price_input(fee, currency),
@@ -75,7 +78,7 @@ def set_shipping_method(
         free_from_minor=None if free_from is None else parse_price_input(free_from, currency),
         minimum_minor=None if minimum is None else parse_price_input(minimum, currency),
         within_m=None if within_km is None else round(within_km * METERS_PER_KM),
-        countries=tuple(country.upper() for country in countries),
+        countries=countries,
         days=None if days is None else _parse_days(days),
         weight_rates=_parse_weight_rates(weight_rates, currency),
         max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),

@@ -10,6 +10,7 @@ from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import ListingSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import COUNTRY
 from coopnode.sales.storefronts.rpc_schemas import (
     AddSectionItem,
     CommissionSummary,
@@ -241,7 +242,9 @@ def request_license(state: CliContext, member: str, key: str, text: str, *, as_j
 @click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
 @click.option("--tag", default="", help="Limit to products with this tag.")
 @click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
-@click.option("--country", "countries", multiple=True, help="Limit to members in this country, such as CH.")
+@click.option(
+    "--country", "countries", multiple=True, type=COUNTRY, help="Limit to members in this country, such as CH."
+)
 @click.option("--duration", metavar="TIME", help="Duration, such as 1y. Default: until revoked.")
 @click.option("--name", default="", help="Name of the license. Reusing a name replaces that license.")
 @json_option

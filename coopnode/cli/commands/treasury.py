@@ -7,6 +7,7 @@ import click
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor
 from coopnode.treasury.rpc_schemas import (
     CurrencyReportView,
@@ -114,7 +115,7 @@ def _print_currency(totals: CurrencyReportView, member_count: int) -> None:
     "kind", type=click.Choice(["fee", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"])
 )
 @click.argument("amount")
-@click.option("--currency", default="", help="Currency. Default: the configured currency.")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
 @click.option("--member", default="", help="Member ID of the payer or payee.")
 @click.option("--name", default="", help="Name of the payer or payee, if not a member.")
 @click.option(
@@ -225,7 +226,7 @@ def _print_statement(statement: DetailedStatementView) -> None:
 @treasury.command("mark-paid")
 @click.argument("member")
 @click.argument("period", required=False, default="")
-@click.option("--currency", default="", help="Currency. Default: the configured currency.")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
 @json_option
 @with_examples("coopnode treasury mark-paid 4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12")
 @pass_state
@@ -241,7 +242,7 @@ def mark_statement_paid(state: CliContext, member: str, period: str, *, currency
 @click.argument("seller")
 @click.argument("buyer")
 @click.argument("period", required=False, default="")
-@click.option("--currency", default="", help="Currency. Default: the configured currency.")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
 @with_examples(
     "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
     "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12"
@@ -258,7 +259,7 @@ def request_proof(state: CliContext, seller: str, buyer: str, period: str, *, cu
 
 @treasury.command("set-cost")
 @click.argument("amount")
-@click.option("--currency", default="", help="Currency. Default: the configured currency.")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
 @click.option("--description", default="", help="What the amount covers.")
 @json_option
 @with_examples(

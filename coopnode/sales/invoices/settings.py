@@ -7,6 +7,7 @@ import re
 import msgspec
 from msgspec.structs import asdict, replace
 
+from coopnode.common import regions
 from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
@@ -58,12 +59,13 @@ def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings)
 
 def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
     """Validate and normalize the settings. Raises InvalidInputError."""
+    country = settings.country and regions.parse_country(settings.country)
     settings = replace(
         settings,
-        country=settings.country.upper(),
+        country=country,
         vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
-        tax_number=tax_ids.parse_tax_number(settings.tax_number, settings.country.upper()),
-        registration=tax_ids.parse_registration(settings.registration, settings.country.upper()),
+        tax_number=tax_ids.parse_tax_number(settings.tax_number, country),
+        registration=tax_ids.parse_registration(settings.registration, country),
         exemption_code=tax_ids.parse_exemption_code(settings.exemption_code) if settings.exemption_code else "",
         peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
         iban=bank_details.parse_iban(settings.iban) if settings.iban else "",

@@ -9,6 +9,7 @@ from coopnode.catalog import shipping_terms
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.shipping_terms import SHIPPING_KIND
+from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -34,7 +35,8 @@ def set_shipping_method(
     name = " ".join(request.name.split())
     if not name:
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
-    record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name})
+    countries = list(dict.fromkeys(map(regions.parse_country, request.countries)))
+    record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name, "countries": countries})
     if request.weight_rates:
         record["weight_rates"] = sorted(map(list, request.weight_rates))
     record.pop("tax_included", None)  # a record states it only if it is false

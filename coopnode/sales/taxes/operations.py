@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
 from coopnode.common.money import format_tax_rate, parse_tax_rate
 from coopnode.core import own_records
@@ -58,7 +59,10 @@ def list_tax_rates(tx: Transaction, context: NodeContext, _: ListTaxRates) -> Ta
 
 
 def _parse_row(request: SetTaxRate | RemoveTaxRate, rate_bp: ExactNumber) -> DestinationRate:
-    match = _DESTINATION.fullmatch(request.destination.strip().upper())
+    destination = request.destination.strip().upper()
+    with suppress(InvalidInputError):
+        destination = regions.parse_country(destination)
+    match = _DESTINATION.fullmatch(destination)
     if match is None or match[1] not in addresses.list_country_codes():
         raise InvalidInputError(
             "'{text}' is not a destination. Enter a country such as FR, or a state such as US-NY.",

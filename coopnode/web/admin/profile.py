@@ -74,7 +74,7 @@ def _to_form_values(profile: Json, name: str) -> Json:
     values = {"name": name} | {field: profile[field] for field in TEXT_FIELDS if field in profile}
     if "opening_hours" in values:
         values["opening_hours"] = opening_hours.format_opening_hours(values["opening_hours"])
-    values["languages"] = ", ".join(profile.get("languages", ()))
+    values["languages"] = " ".join(profile.get("languages", ()))
     if "place" in profile:
         values["place"] = ", ".join(f"{profile['place'][field] / DEGREE_E7:.5f}" for field in ("lat_e7", "lon_e7"))
     return values
@@ -83,9 +83,7 @@ def _to_form_values(profile: Json, name: str) -> Json:
 def _parse_form(form: Form) -> ProfileInput:
     """Parse the profile form. Raises InvalidInputError."""
     texts = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
-    if "country" in texts:
-        texts["country"] = texts["country"].upper()
-    languages = [language.strip() for language in form.get("languages", "").split(",") if language.strip()]
+    languages = form.get("languages", "").replace(",", " ").split()
     place = None
     if coordinates := form.get("place", "").strip():
         try:

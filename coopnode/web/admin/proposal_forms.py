@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from coopnode.catalog.search import tokenizer
+from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price
@@ -217,7 +218,7 @@ class ProposalForms:
             parse,
             (
                 ProposalField("amount", _("Amount")),
-                ProposalField("currency", _("Currency"), _("Three-letter code, such as EUR")),
+                ProposalField("currency", _("Currency"), choices=list(regions.list_currencies())),
                 ProposalField("recipient", _("Recipient or purpose")),
                 ProposalField(
                     "payee",

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
-from coopnode.common import money
+from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import Message
 from coopnode.sales.shipping.rpc_schemas import (
@@ -78,7 +78,7 @@ def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:
         "currency": method.currency,
         **{name: money.format_amount(minor, method.currency) for name, minor in amounts.items() if minor is not None},
         "within_km": "" if method.within_m is None else f"{method.within_m / 1_000:g}",
-        "countries": ", ".join(method.countries),
+        "countries": " ".join(method.countries),
         "min_days": min_days,
         "max_days": max_days,
         "weight_rates": "; ".join(
@@ -93,7 +93,7 @@ def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:
 def _parse_form(form: Form) -> SetShippingMethod:
     """Parse the shipping method form. Raises ParseError or InvalidInputError."""
     values = {name: form.get(name, "").strip() for name in FIELDS}
-    currency = values["currency"].upper() or "EUR"
+    currency = regions.parse_currency(values["currency"] or "EUR")
     if not values["fee"]:
         raise InvalidInputError("Enter the shipping rate, or 0 for free shipping.")
     within_m = money.parse_quantity(values["within_km"]) if values["within_km"] else None
@@ -109,7 +109,7 @@ def _parse_form(form: Form) -> SetShippingMethod:
         free_from_minor=money.parse_price(values["free_from"], currency) if values["free_from"] else None,
         minimum_minor=money.parse_price(values["minimum"], currency) if values["minimum"] else None,
         within_m=within_m,
-        countries=tuple(code.strip().upper() for code in values["countries"].split(",") if code.strip()),
+        countries=tuple(values["countries"].replace(",", " ").split()),
         days=(min(map(int, days)), max(map(int, days))) if days else None,
         weight_rates=tuple(
             money.parse_weight_rate(text, currency) for text in values["weight_rates"].split(";") if text.strip()

@@ -12,6 +12,7 @@ from msgspec.structs import asdict
 
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
@@ -251,6 +252,6 @@ def _parse_license_form(form: Form) -> GrantLicense:
         commission_bp=governance_parsing.parse_percentage(values["commission"] or "0"),
         category=values["category"],
         tag=values["tag"],
-        countries=tuple(code.strip().upper() for code in values["countries"].split(",") if code.strip()),
+        countries=tuple(map(regions.parse_country, values["countries"].replace(",", " ").split())),
         until_ms=parse_date_ms(values["until"]) + DAY_MS - 1 if values["until"] else None,
     )

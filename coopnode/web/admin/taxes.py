@@ -29,14 +29,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(
             request,
             "admin/taxes.html",
-            lambda *_: {"rates": rates, "form": _get_values(form), "error_message": error_message},
+            lambda *_: {"rates": rates, "form": {**form, **_get_values(form)}, "error_message": error_message},
             status=400 if error_message else 200,
         )
 
     async def save_tax_rate(request: web.Request, form: Form) -> web.StreamResponse:
         """Add or replace a tax rate."""
+        destination = "-".join(filter(None, (form.get(name, "").strip() for name in ("destination", "region"))))
         try:
-            await admin.node.execute(SetTaxRate(**_get_values(form)))
+            await admin.node.execute(SetTaxRate(**_get_values(form) | {"destination": destination}))
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="saved")

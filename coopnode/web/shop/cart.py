@@ -22,7 +22,7 @@ from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import get_locale, translate_message
 from coopnode.common.money import parse_quantity_input
-from coopnode.common.regions import list_countries
+from coopnode.common.regions import list_countries, parse_country
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
@@ -152,7 +152,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             after = ShoppingCart(
                 (),
                 shipping_methods,
-                fields["country"][:2],
+                fields["country"] and parse_country(fields["country"]),
                 fields["near"],
                 "consolidate" in form,
                 before.referrals,
