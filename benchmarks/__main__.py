@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from benchmarks import microbenchmarks
+from benchmarks.admin_pages import benchmark_admin_pages
 from benchmarks.bank_import import benchmark_bank_import
 from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
@@ -121,6 +122,7 @@ def build_suites(
         "reconnect": lambda: benchmark_reconnect(heads),
         "propagation": benchmark_propagation,
         "orders": benchmark_orders,
+        "admin": lambda: benchmark_admin_pages(count),
         "invoices": benchmark_invoices,
         "bank": benchmark_bank_import,
         "treasury": lambda: benchmark_treasury(large_count),

@@ -169,6 +169,7 @@ async def test_stock_change_is_visible_on_other_nodes(
 
 async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
     await log_in(page, shop)
+    await page.get_by_role("link", name="Co-op", exact=True).click()
     await page.get_by_role("link", name="New proposal").click()
     await page.get_by_label("Title").fill("A stand at the fair?")
     await page.get_by_role("button", name="Submit proposal").click()

@@ -90,7 +90,9 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     hosted = ShopProcess(host.home / "hosted" / "mill")
     wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
     browser.open("/at/mill/admin/stock/product")
-    browser.submit_form("/admin/stock/product", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
+    browser.submit_form(
+        "/admin/stock/product", sku0="P1", title="Blue jug", price0="18.50", currency="EUR", quantity0="3"
+    )
     (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to receive the jug")
     assert jug["member"] == tenant["member"]
     assert jug["member_name"] == "Mill Street Pottery"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from functools import partial
 
 from aiohttp import web
 
@@ -52,6 +51,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = {"failures": failures, "total": len(selection), "list_url": lists.get_list_url(LIST_PATH, form)}
         return await admin.render_page(request, "admin/bulk_result.html", lambda *_: values)
 
+    async def accept(request: web.Request, form: Form) -> web.StreamResponse:
+        """Accept the selected orders in full."""
+        return await submit_to_each(OrderEventKind.ACCEPT, _check_can_accept, request, form)
+
+    async def ship(request: web.Request, form: Form) -> web.StreamResponse:
+        """Mark all remaining items of the selected orders as shipped."""
+        return await submit_to_each(OrderEventKind.SHIPMENT, _check_can_ship, request, form)
+
     async def open_print_view(_request: web.Request, form: Form) -> web.StreamResponse:
         """Redirect to the printable documents of the selected orders."""
         return see_other(f"{PATH}/print", orders=",".join(lists.parse_selection(form.get("order", ""))))
@@ -75,8 +82,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/orders_print.html", build)
 
-    accept = partial(submit_to_each, OrderEventKind.ACCEPT, _check_can_accept)
-    ship = partial(submit_to_each, OrderEventKind.SHIPMENT, _check_can_ship)
     yield admin.form_route(f"{PATH}/accept", accept, Permission.ORDERS_WRITE)
     yield admin.form_route(f"{PATH}/ship", ship, Permission.SHIPMENTS_WRITE)
     yield admin.form_route(f"{PATH}/print", open_print_view, Permission.ORDERS_READ)
@@ -90,7 +95,7 @@ def _name_order(number: str, customer: str) -> str:
 def _check_can_accept(order: OrderView) -> None:
     if order.status != OrderStatus.ORDERED:
         raise InvalidInputError(
-            "It is not waiting to be accepted. Status: {status}.", status=descriptions.get_status_label(order.status)
+            "It is not waiting to be accepted. Status: {label}.", label=descriptions.get_status_label(order.status)
         )
     if order.tax_exemption:
         raise InvalidInputError("No tax is charged on it. Open the order to check the exemption first.")
@@ -101,7 +106,7 @@ def _check_can_ship(order: OrderView) -> None:
         raise InvalidInputError("Accept it first.")
     if OrderEventKind.SHIPMENT not in order.allowed_actions or not any(line.unfulfilled for line in order.lines):
         raise InvalidInputError(
-            "It has nothing to ship. Status: {status}.", status=descriptions.get_status_label(order.status)
+            "It has nothing to ship. Status: {label}.", label=descriptions.get_status_label(order.status)
         )
     if order.collector or (order.shipping_method and order.shipping_method.kind == ShippingKind.PICKUP):
         raise InvalidInputError("It will be picked up. Open the order to mark it as ready for pickup.")

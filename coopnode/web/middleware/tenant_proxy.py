@@ -104,7 +104,8 @@ class TenantProxy:
         decoded_path = unquote(path.partition("?")[0])  # a path has several possible encodings
         if decoded_path.startswith(_PEER_PATHS):
             raise NotFoundError("Peers must connect to the host's node, not to a hosted seller.")
-        if request.method == "POST" and decoded_path.startswith(_UPLOAD_PATHS) and "/remove" not in decoded_path:
+        frees_space = decoded_path.endswith(("/remove", "/bulk/delete"))
+        if request.method == "POST" and decoded_path.startswith(_UPLOAD_PATHS) and not frees_space:
             await asyncio.to_thread(self._disk_quota.check, tenant, self._node.context.env.monotonic_ms())
         try:
             async with (

@@ -268,10 +268,10 @@ class RunningNode:
         await self.node.run_action(publish_rows)
         await self.wait_for_index()
 
-    async def wait_for_index(self) -> None:
+    async def wait_for_index(self, timeout_s: float = 20.0) -> None:
         """Wait until the search index has caught up with the database."""
         last = await self.node.read(lambda tx: tx.catalogs.get_last_change_seq())
-        await wait_until(lambda: self.node.indexer.searchable_seq >= last)
+        await wait_until(lambda: self.node.indexer.searchable_seq >= last, timeout_s)
 
 
 @dataclass
@@ -296,7 +296,11 @@ async def wait_until(condition: Callable[[], bool], seconds: float = 20.0) -> No
 
 @asynccontextmanager
 async def running_node(
-    shop: MemberNode, pool_class: type[WorkerPool] = WorkerPool, supervisor: TenantSupervisor | None = None
+    shop: MemberNode,
+    pool_class: type[WorkerPool] = WorkerPool,
+    supervisor: TenantSupervisor | None = None,
+    *,
+    index_timeout_s: float = 20.0,
 ) -> AsyncIterator[RunningNode]:
     """Run a member's node on a free port, hosting the tenants of *supervisor*. The database is closed on exit."""
     node = NodeRuntime(shop.context)
@@ -312,7 +316,7 @@ async def running_node(
             await node.start(url)
             workers.start()
             server = RunningNode(node, url, client, workers)
-            await server.wait_for_index()
+            await server.wait_for_index(index_timeout_s)
             yield server
         finally:
             await workers.stop()

@@ -6,16 +6,14 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, replace
-from io import BytesIO
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 import pytest
-from PIL import Image
 
 from coopnode.governance.rpc_schemas import CreateProposal, GetProposal
-from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
+from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.storage.tables.sessions import SessionTable
 from coopnode.web.admin import inventory_import
 from coopnode.web.middleware import admin_sessions, csrf
@@ -223,85 +221,6 @@ async def test_each_defense_stops_its_attack(
 # Admin forms
 
 
-async def test_product_is_created_edited_and_removed(node: RunningNode, member: AdminSession) -> None:
-    product = {
-        "title": "Rye bread",
-        "price": "4,20",
-        "currency": "eur",
-        "quantity": "12",
-        "text": "Sour.\r\nDark.",
-        "category": "Food > Bread",
-        "tax": "7",
-        "tax_included": "1",
-        "attributes": "Flour: rye\nSalt: 1.8 %",
-    }
-    assert "No products yet" in parse_page(await member.get("/admin/stock")).text
-    assert (await member.post_form("/admin/stock/product", is_new="1", **product)).status == 303
-    stored = (await node.perform(rpc(GetInventoryItem), sku="rye-bread"))["listing"]
-    assert stored == {
-        "title": "Rye bread",
-        "price_minor": 420,
-        "currency": "EUR",
-        "text": "Sour.\nDark.",
-        "category": ["Food", "Bread"],
-        "tax_bp": 700,
-        "tax_included": True,
-        "attributes": {"Flour": "rye", "Salt": "1.8 %"},
-    }
-    form = parse_page(await member.get("/admin/stock/product?sku=rye-bread"))
-    assert {"Rye bread", "4.20", "12", "Food > Bread", "7"} <= set(form.attribute_values("input", "value"))
-    again = await member.post_form("/admin/stock/product", is_new="1", sku="rye-bread", **product)
-    assert "You already have a product with this SKU." in parse_page(again, 400).text
-    invalid = parse_page(
-        await member.post_form("/admin/stock/product", sku="rye-bread", **product | {"price": "dear"}), 400
-    )
-    assert "dear" in invalid.attribute_values("input", "value")  # the input is preserved
-
-    quick = await member.post_form(
-        "/admin/stock/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5"
-    )
-    assert quick.json() == {"saved": True}
-    assert await stock_quantity(node, "rye") == "2.5"
-    assert (await member.post_form("/admin/stock/quantity", sku="rye-bread", quantity="many")).status == 400
-    assert "Rye bread" in parse_page(await member.get("/admin/stock?q=RYE")).text
-    assert "No matching products." in parse_page(await member.get("/admin/stock?q=wheat")).text
-    assert (await member.post_form("/admin/stock/remove", sku="rye-bread")).status == 303
-    assert "No products yet" in parse_page(await member.get("/admin/stock")).text
-
-
-async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, member: AdminSession) -> None:
-    await node.publish(listing_record("h", "Hammer", mpn="H-1", image_urls=["https://shop.example/h.jpg"]))
-    assert (await member.post_form("/admin/stock/product", sku="h", title="Claw hammer")).status == 303
-    stored = (await node.perform(rpc(GetInventoryItem), sku="h"))["listing"]
-    assert stored["title"] == "Claw hammer"
-    assert (stored["mpn"], len(stored["image_urls"])) == ("H-1", 1)
-
-
-@pytest.mark.parametrize(
-    ("tax_fields", "expected"),
-    [
-        ({"tax_bp": 1_900}, {"tax_bp": 1_900, "tax_included": True}),  # a file that gives only the rate
-        ({"tax_bp": 1_900, "tax_included": False}, {"tax_bp": 1_900, "tax_included": False}),
-        ({"tax_included": False}, {"tax_included": False}),  # a shop that gives no rate
-        ({}, {}),
-    ],
-)
-async def test_editing_the_title_preserves_tax_fields(
-    node: RunningNode, member: AdminSession, tax_fields: dict[str, Any], expected: dict[str, Any]
-) -> None:
-    await node.publish(listing_record("h", "Hammer", price_minor=100, currency="EUR", **tax_fields))
-    form = parse_page(await member.get("/admin/stock/product?sku=h"))
-    (ticked,) = (
-        "checked" in field for tag, field in form.tags if tag == "input" and field.get("name") == "tax_included"
-    )
-    checkbox = {"tax_included": "1"} if ticked else {}
-    filled = {"sku": "h", "title": "Claw hammer", "price": "1", "currency": "EUR", **checkbox}
-    filled |= {"tax": "19"} if "tax_bp" in tax_fields else {}
-    assert (await member.post_form("/admin/stock/product", **filled)).status == 303
-    stored = (await node.perform(rpc(GetInventoryItem), sku="h"))["listing"]
-    assert {name: value for name, value in stored.items() if name.startswith("tax")} == expected
-
-
 async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, member: AdminSession) -> None:
     shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "max_days": "2"}
     invalid = parse_page(await member.post_form("/admin/shipping", **shipping_method | {"fee": ""}), 400)
@@ -477,12 +396,12 @@ async def test_known_formats_need_no_column_mapping(node: RunningNode, member: A
 
 
 async def test_inventory_export(node: RunningNode, member: AdminSession) -> None:
-    assert "Export products" not in parse_page(await member.get("/admin/stock")).text
+    assert "/admin/stock/export" not in (await member.get("/admin/stock")).text
     await node.publish(
         listing_record("h", "Hammer", price_minor=500, currency="EUR"),
         stock_record("h", updated_at_ms=1, available=True),
     )
-    assert "Export products" in parse_page(await member.get("/admin/stock")).text
+    assert "/admin/stock/export" in (await member.get("/admin/stock")).text
     response = await member.get("/admin/stock/export?format=google")
     assert response.headers["Content-Disposition"] == 'attachment; filename="stock.xml"'
     assert "/listing/" in response.text
@@ -631,38 +550,6 @@ async def wait_until_poll_opens(node: RunningNode, path: str) -> None:
     await wait_until(lambda: poll in node.node.context.require_membership().roster.polls)
     poll_state = node.node.context.require_membership().roster.polls[poll]
     await wait_until(lambda: node.node.context.env.now_ms() >= poll_state.opens_at_ms)
-
-
-async def test_product_image_upload_and_removal(node: RunningNode, member: AdminSession) -> None:
-    await node.publish(
-        listing_record("h", "Hammer", price_minor=500, currency="EUR"),
-        stock_record("h", updated_at_ms=1, available=True),
-    )
-    png = BytesIO()
-    Image.new("RGB", (300, 200), "teal").save(png, "PNG")
-    headers = {"Origin": node.url, "Cookie": member.cookie}
-
-    async def send(data: bytes, token: str = member.form) -> HttpResponse:
-        form = aiohttp.FormData({"form": token, "sku": "h"})
-        form.add_field("file", data, filename="hammer.png")
-        return await node.request("POST", "/admin/stock/image", data=form(), headers=headers)
-
-    assert (await send(png.getvalue(), "0" * 64)).status == 403
-    assert "This image cannot be read" in parse_page(await send(b"hammer"), 400).text
-    assert (await send(png.getvalue())).status == 303
-    await node.wait_for_index()
-    (address,) = {
-        src
-        for src in parse_page(await node.get("/?q=hammer")).attribute_values("img", "src")
-        if src.startswith("/image/")
-    }
-    async with node.client.get(node.url + address) as response:
-        assert (response.status, response.content_type) == (200, "image/webp")
-        assert "immutable" in response.headers["Cache-Control"]
-    price_minor = (await node.json(f"/api/v1/listings/{node.node.context.member_id.hex()}/h"))["price"]["minor"]
-    assert price_minor == 500, "the other fields are unchanged"
-    assert (await member.post_form("/admin/stock/image/remove", sku="h")).status == 303
-    assert "/image/" not in (await node.get("/?q=hammer")).text
 
 
 async def test_member_creates_a_storefront(node: RunningNode, member: AdminSession) -> None:

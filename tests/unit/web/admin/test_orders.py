@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import io
 from collections.abc import AsyncIterator, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -146,9 +147,9 @@ async def test_duplicate_submission_is_applied_once(anna: AdminSession, orders: 
 
 
 async def test_order_is_marked_new_until_viewed(anna: AdminSession, orders: list[str]) -> None:
-    assert parse_page(await anna.get(ORDERS)).text.count(" New ") == 2
+    assert parse_page(await anna.get(ORDERS)).attribute_values("span", "class").count("badge new") == 2
     await anna.get(f"{ORDERS}/{orders[0]}?side=seller")
-    assert parse_page(await anna.get(ORDERS)).text.count(" New ") == 1
+    assert parse_page(await anna.get(ORDERS)).attribute_values("span", "class").count("badge new") == 1
 
 
 async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list[str]) -> None:
@@ -201,3 +202,44 @@ async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> N
         page = parse_page(await (await log_in_admin(node)).get(f"{ORDERS}/{order}"))
     assert "bert will pick up this order and deliver it to the customer." in page.text
     assert "Ready for pickup Mark as shipped instead" in page.text
+
+
+async def test_bulk_actions_name_the_orders_that_fail(anna: AdminSession, orders: list[str]) -> None:
+    both = "\n".join(orders)
+    result = parse_page(await anna.post_form(f"{ORDERS}/bulk/ship", order=both)).text
+    assert "Updated: 1 of 2." in result
+    assert "Unnumbered order · Clara Muster Accept it first." in result
+    result = parse_page(await anna.post_form(f"{ORDERS}/bulk/accept", order=both)).text
+    assert "2027-00001 · Clara Muster It is not waiting to be accepted. Status: shipped." in result
+    assert [await order_status(anna, order) for order in orders] == ["accepted", "shipped"]
+    done = await anna.post_form(f"{ORDERS}/bulk/ship", order=orders[0], list="q=muster&done=saved")
+    assert done.headers["Location"] == f"{ORDERS}?q=muster&done=orders_updated"
+    assert (await anna.post_form(f"{ORDERS}/bulk/ship")).status == 400
+
+    redirect = await anna.post_form(f"{ORDERS}/bulk/print", order=f"{both}\nffff")
+    sheets = parse_page(await anna.get(redirect.headers["Location"]))
+    assert sheets.attribute_values("article", "class") == ["document box"] * 2
+    assert "Order 'ffff' does not exist." in sheets.text
+
+
+async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, orders: list[str]) -> None:
+    now_ms, day_ms = anna.node.node.context.env.now_ms(), 86_400_000
+
+    def add_orders(tx: Transaction) -> None:
+        template = tx.orders.get(bytes.fromhex(orders[1]), "seller")
+        assert template is not None
+        for days, currency, status in ((6, "CHF", "completed"), (7, "EUR", "completed"), (1, "EUR", "canceled")):
+            changes = {"currency": currency, "status": status, "created_at_ms": now_ms - days * day_ms}
+            tx.orders.save(
+                replace(template, thread_id=bytes([days]) * 16, total_minor=10_000, next_action="", **changes)
+            )  # type: ignore[arg-type]
+
+    await anna.node.node.write(add_orders)
+    text = parse_page(await anna.get("/admin")).text
+    assert "Open orders 2 " in text
+    assert "Sales today €19.50 2 orders" in text  # 3 × 2.50 + 2 × 1.00, and 4 × 2.50
+    assert "Sales, last 7 days CHF 100.00 €19.50 3 orders" in text
+    assert "Sales, last 30 days CHF 100.00 €119.50 4 orders" in text
+    assert "coopnode " not in text
+    for query, count in (("days=1", 2), ("days=7&status=closed", 2), ("q=CLARA&sort=-total", 5), ("page=2", 0)):
+        assert parse_page(await anna.get(f"{ORDERS}?{query}")).attribute_values("input", "name").count("order") == count

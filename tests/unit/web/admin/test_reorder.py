@@ -55,8 +55,10 @@ async def test_barcode_prefills_from_other_listings(member: AdminSession) -> Non
     )
     for expected in ("Marker yellow", "Stabilo", "Office &gt; Pens", "https://pens.example/marker.jpg"):
         assert f'value="{expected}"' in (await member.get(f"/admin/stock/product?gtin={GTIN}")).text
-    fields = {"is_new": "1", "title": "Marker, yellow", "gtin": GTIN, "sku": "PEN", "price": "1.80", "quantity": "3"}
-    response = await member.post_form("/admin/stock/product", image="https://pens.example/marker.jpg", **fields)
+    fields = {"title": "Marker, yellow", "gtin0": GTIN, "sku0": "PEN", "price0": "1.80", "currency": "EUR"}
+    response = await member.post_form(
+        "/admin/stock/product", suggested_image="https://pens.example/marker.jpg", **fields
+    )
     assert response.status == 303
     assert (await member.node.perform(rpc(GetInventoryItem), sku="PEN"))["listing"]["image_urls"] == [
         "https://pens.example/marker.jpg"

@@ -123,12 +123,11 @@ async def test_form_post_reaches_the_tenant(nodes: tuple[RunningNode, RunningNod
     cookie, form = await log_in(host, tenant)
     fields = {
         "form": form,
-        "is_new": "1",
-        "sku": "P1",
+        "sku0": "P1",
         "title": "Blue jug",
-        "price": "18.50",
+        "price0": "18.50",
         "currency": "EUR",
-        "quantity": "3",
+        "quantity0": "3",
     }
     headers = {"Cookie": cookie, "Origin": host.url, "Sec-Fetch-Site": "same-origin"}
     foreign = await host.request(
@@ -205,7 +204,7 @@ async def test_tenant_over_quota_can_still_delete(nodes: tuple[RunningNode, Runn
         assert disguised.status == 507, "regardless of URL encoding"
     assert "ask your host for more" in rejected.text
     removed = await host.request(
-        "POST", "/at/mill/admin/stock/remove", data={"form": form, "sku": "P1"}, headers=headers
+        "POST", "/at/mill/admin/stock/bulk/delete", data={"form": form, "sku": "P1", "confirmed": "1"}, headers=headers
     )
     assert removed.status == 303
 

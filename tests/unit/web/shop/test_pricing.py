@@ -14,24 +14,22 @@ from tests.unit.web.shop.test_catalog import parse_page
 
 PRODUCTS = [
     {
-        "sku": "cheese",
-        "price": "24.90",
+        "sku0": "cheese",
+        "price0": "24.90",
         "unit": "kg",
         "tax": "7",
         "tax_included": "1",
         "weight_tolerance_percent": "10",
     },
-    {"sku": "nail", "price": "3.80", "base_quantity": "100", "tax": "8.875"},
-    {"sku": "juice", "price": "2.20", "deposit": "0.15", "tax_category": "exempt", "tax_included": "1"},
+    {"sku0": "nail", "price0": "3.80", "base_quantity": "100", "tax": "8.875"},
+    {"sku0": "juice", "price0": "2.20", "deposit": "0.15", "tax_category": "exempt", "tax_included": "1"},
 ]
 
 
 async def test_buyer_sees_the_pricing_that_the_seller_entered(shop: RunningNode) -> None:
     admin, guest, mill = await log_in_admin(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
     for fields in PRODUCTS:
-        response = await admin.post_form(
-            "/admin/stock/product", is_new="1", title=fields["sku"], currency="EUR", **fields
-        )
+        response = await admin.post_form("/admin/stock/product", title=fields["sku0"], currency="EUR", **fields)
         assert response.status == 303, response.text
     form = parse_page(await admin.get("/admin/stock/product?sku=nail"))
     assert {"3.80", "100", "8.875"} <= set(form.attribute_values("input", "value"))
@@ -65,7 +63,7 @@ async def test_buyer_sees_the_pricing_that_the_seller_entered(shop: RunningNode)
 
 async def test_cart_shows_the_tax_of_the_destination(shop: RunningNode) -> None:
     admin, guest, mill = await log_in_admin(shop), GuestBrowser(shop), (await member_ids(shop))[MILL]
-    await admin.post_form("/admin/stock/product", is_new="1", title="Chair", price="200", currency="EUR", tax="0")
+    await admin.post_form("/admin/stock/product", title="Chair", price0="200", currency="EUR", tax="0")
     await admin.post_form("/admin/shipping", name="Post", fee="5", countries="US", weight_rates="2=8", is_net="1")
     invalid = await admin.post_form("/admin/taxes", destination="New York", percent="4")
     assert "is not a destination" in parse_page(invalid, 400).text
