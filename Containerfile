@@ -1,8 +1,8 @@
 # Container image for Podman, Docker and compatible runtimes. See docs/operators/installation.md.
 #
 #   podman build --format docker -t coopnode .                                  # the OCI format drops HEALTHCHECK
-#   podman run --rm -it -v coopnode:/data coopnode init --name 'Your shop'      # prints the recovery key once
 #   podman run -d --name coopnode -v coopnode:/data -p 127.0.0.1:8420:8420 coopnode
+#   podman logs coopnode                                                        # shows the link to the setup wizard
 #
 # For HTTPS, also pass -p 80:8080 -p 443:8443, then: podman exec -it coopnode coopnode https enable shop.example
 #

@@ -100,8 +100,8 @@ class DataDirectory:
             )
         if not self.exists():
             raise NodeError(
-                "There is no node in {path}. Create one with: coopnode init --name 'Your shop' (or select its "
-                "data directory with --home).",
+                "There is no node in {path}. Set one up with `coopnode run` or `coopnode init`, or select its "
+                "data directory with --home.",
                 path=self.path,
             )
 

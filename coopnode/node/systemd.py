@@ -70,7 +70,7 @@ class ServiceDefinition:
                 "[Unit]",
                 f"Description=coopnode in {_escape_specifiers(str(self.home))}",
                 *(["Wants=network-online.target", "After=network-online.target"] if self.account else []),
-                f"ConditionPathExists={_escape_specifiers(str(self.home / 'keys.json'))}",
+                f"ConditionPathExists={_escape_specifiers(str(self.home))}",
                 "# Retry indefinitely, for example until a disk is mounted",
                 "StartLimitIntervalSec=0",
                 "",

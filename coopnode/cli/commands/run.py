@@ -11,11 +11,12 @@ import time
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, read_passphrase_from_env, with_examples
 from coopnode.cli.rpc_client import SocketRpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
@@ -24,6 +25,7 @@ from coopnode.node.rpc_schemas import RestartNode, StopNode
 if TYPE_CHECKING:
     from coopnode.common.config import NodeConfig
     from coopnode.node.runtime import NodeRuntime
+    from coopnode.web.listener import PublicListener
 
 STOP_TIMEOUT_S = 60.0
 
@@ -43,35 +45,96 @@ STOP_TIMEOUT_S = 60.0
 def run(
     state: CliContext, host: str | None, port: int | None, port_mapping: str | None, *, with_stdin: bool, verbose: bool
 ) -> None:
-    """Run the node until Ctrl-C or `coopnode stop`."""
-    import asyncio
+    """Run the node until Ctrl-C or `coopnode stop`.
 
-    from coopnode.cli.rpc_local import LocalRpcClient
+    On a new machine, this prints a link to the setup wizard and starts the node once you have finished it.
+    """
     from coopnode.common import config as config_module
     from coopnode.common import logging
-    from coopnode.web.app import serve
 
-    config = config_module.load_config(state.data_dir.config)
+    data_dir = state.data_dir
+    options: dict[str, Any] = {"host": host or None, "port": port, "port_mapping": port_mapping}
+    overrides = {name: value for name, value in options.items() if value is not None}
+    config = replace(config_module.load_config(data_dir.config), **overrides)
     logging.configure_logging(config.log_format, "debug" if verbose else config.log_level)
-    client = connect(state.data_dir, lambda: get_key_passphrase(state.data_dir))
-    if not isinstance(client, LocalRpcClient):
-        raise NodeError("The node in {path} is already running. See `coopnode status`.", path=state.data_dir.path)
-    context = client.context
-    overrides: dict[str, Any] = {"host": host or None, "port": port, "port_mapping": port_mapping}
-    context.config = replace(context.config, **{name: value for name, value in overrides.items() if value is not None})
-    try:
-        if with_stdin:
-            threading.Thread(target=_stop_on_stdin_eof, name="stdin", daemon=True).start()
-        elif context.config.port_mapping == "ask" and not context.config.public_url and _can_prompt():
-            context.config = replace(context.config, port_mapping=_ask_about_port_mapping(context.config))
-            config_module.update_setting(state.data_dir.config, "port_mapping", context.config.port_mapping)
-        handover = asyncio.run(serve(context, on_ready=_report_ready))
-    finally:
-        client.close()
+    if data_dir.exists() or data_dir.is_restoring or with_stdin:
+        handover = _run_node(data_dir, overrides, with_stdin=with_stdin)
+    else:
+        handover = _run_setup(data_dir, config)
     if handover is not None:
         output.print_note("Restarting the node.")
         handover.exec_restart()
     output.print_note("The node has stopped.")
+
+
+def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin: bool) -> PublicListener | None:
+    """Run the node. If settings from the browser keep it from starting, run it with the previous ones."""
+    import asyncio
+
+    from coopnode.cli.rpc_local import LocalRpcClient
+    from coopnode.common import config as config_module
+    from coopnode.node.settings import revert_trial
+    from coopnode.web.app import serve
+
+    client = connect(data_dir, lambda: get_key_passphrase(data_dir))
+    if not isinstance(client, LocalRpcClient):
+        raise NodeError("The node in {path} is already running. See `coopnode status`.", path=data_dir.path)
+    context = client.context
+    context.config = replace(context.config, **overrides)
+    try:
+        data_dir.setup_draft.unlink(missing_ok=True)  # it holds the recovery key, and a crash may have left it
+        if with_stdin:
+            threading.Thread(target=_stop_on_stdin_eof, name="stdin", daemon=True).start()
+        elif context.config.port_mapping == "ask" and not context.config.public_url and _can_prompt():
+            context.config = replace(context.config, port_mapping=_ask_about_port_mapping(context.config))
+            config_module.update_setting(data_dir.config, "port_mapping", context.config.port_mapping)
+        return asyncio.run(serve(context, overridden=overrides, on_ready=_report_ready))
+    except NodeError as error:
+        if not revert_trial(data_dir):
+            raise
+        output.print_note(f"{error} Starting again with the previous settings.")
+    finally:
+        client.close()
+    return _run_node(data_dir, overrides, with_stdin=with_stdin)
+
+
+def _run_setup(data_dir: DataDirectory, config: NodeConfig) -> PublicListener | None:
+    """Serve the setup wizard until it is finished or stopped."""
+    import asyncio
+
+    from coopnode.common.environment import Environment
+    from coopnode.node.setup.builder import NodeBuilder
+    from coopnode.web.setup.server import serve_setup
+
+    def report_ready() -> None:
+        print_setup_links(data_dir)
+        _notify_ready()
+
+    data_dir.check_accessible()
+    data_dir.create()
+    with data_dir.lock():
+        builder = NodeBuilder(data_dir, Environment(), read_passphrase_from_env() or None)
+        return asyncio.run(serve_setup(builder, config, report_ready))
+
+
+def print_setup_links(data_dir: DataDirectory, *, as_json: bool = False) -> bool:
+    """Print the unused link to the setup wizard. Returns False, and prints nothing, if setup is not under way."""
+    if data_dir.exists():
+        return False
+    from coopnode.node.setup.draft import load_draft
+
+    draft = load_draft(data_dir)
+    if draft is None or not draft.links:
+        return False
+    if as_json:
+        output.print_json({"urls": draft.links})
+        return True
+    output.print_line("To set up your shop, open this link in a browser. It works once; do not share it.")
+    for link in draft.links:
+        output.print_line(f"    {link}")
+    port = urlsplit(draft.urls[0]).port
+    output.print_note(f"From another computer, forward the port first: ssh -L {port}:127.0.0.1:{port} THIS_MACHINE")
+    return True
 
 
 def _can_prompt() -> bool:
@@ -99,6 +162,10 @@ def _ask_about_port_mapping(config: NodeConfig) -> str:
 
 def _report_ready(node: NodeRuntime) -> None:
     output.print_line(f"The node of '{node.context.config.name}' is running: {node.url}")
+    _notify_ready()
+
+
+def _notify_ready() -> None:
     notify_socket = os.environ.get("NOTIFY_SOCKET", "")
     if not notify_socket:
         output.print_note("Stop it with Ctrl-C.")

@@ -20,6 +20,7 @@ import click
 from click.core import ParameterSource
 
 from coopnode.cli import output
+from coopnode.cli.commands.run import print_setup_links
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.data_dir import DataDirectory
@@ -133,13 +134,11 @@ def install(
     _run_command(unit.build_command("enable", unit.name))
     if not unit.is_system:
         _enable_linger()
-    if not data_dir.exists():
-        output.print_line(f"There is no node in {data_dir.path} yet. Next:")
-        output.print_line(f"  {format_command_as_account(account, data_dir, 'init', '--name', 'Your shop')}")
-        output.print_line(f"  {shlex.join(unit.build_command('start', unit.name))}")
-        return
+    if not data_dir.path.exists():
+        data_dir.create()
     _run_command(unit.build_command("restart", unit.name))
     output.print_line("The node is running and will start at boot.")
+    print_setup_links(data_dir)
     output.print_line(f"Log: {_format_log_command(unit)}")
     if account is not None:
         output.print_line(f"To run commands: {format_command_as_account(account, data_dir, 'status')}")

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.cli.commands import service as service_commands
+from coopnode.common.data_dir import DataDirectory
+from coopnode.node.setup.draft import SetupDraft, save_draft
 from tests.unit.cli.runner import NodeCli
 
 TOOLS = ("systemctl", "loginctl", "useradd")
@@ -91,14 +93,16 @@ def test_root_installs_service_under_an_account(machine: FakeSystem, member: Nod
     assert "'nobody-here' does not exist" in member.run_failing("service", "install", "--user", "nobody-here")
 
 
-def test_install_before_init_prints_next_steps(machine: FakeSystem, member: NodeCli, tmp_path: Path) -> None:
+def test_install_without_a_node_starts_the_setup_wizard(machine: FakeSystem, member: NodeCli, tmp_path: Path) -> None:
     machine.set_root(is_root=True)
     fresh = NodeCli(tmp_path / "fresh")
     result = fresh.invoke("service", "install", "--user", CURRENT_USER)
     assert result.exit_code == 0, result.output
-    assert f"--home {fresh.home} init --name" in result.stdout
-    assert "systemctl start coopnode" in result.stdout
-    assert "systemctl restart coopnode" not in machine.pop_calls()
+    assert "systemctl restart coopnode" in machine.pop_calls()
+    draft = SetupDraft("cookie", "abc", urls=["http://127.0.0.1:8420"])
+    save_draft(DataDirectory(fresh.home), draft)  # as the service does before systemctl returns
+    result = fresh.invoke("service", "install", "--user", CURRENT_USER)
+    assert "http://127.0.0.1:8420/setup/link/abc" in result.stdout
     assert fresh.home.stat().st_mode & 0o777 == 0o700
 
 
