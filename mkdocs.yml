@@ -66,6 +66,7 @@ nav:
       - members/group-buys.md
   - Operators:
       - operators/installation.md
+      - operators/terminal-tutorial.md
       - operators/https.md
       - operators/behind-a-router.md
       - operators/command-line.md

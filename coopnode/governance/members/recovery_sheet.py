@@ -40,14 +40,14 @@ code {{ font-size: 10.5pt }}
 <p>Anyone who has this sheet can take over your membership. Store it securely, away from the machine.</p>
 <h2>If you lose the machine</h2>
 <ol>
-<li>Install coopnode on another machine and run <code>coopnode init</code>.</li>
 <li>Ask any member of the co-op for an invitation.</li>
-<li>Run <code>coopnode key recover INVITATION {member} --recovery --sheet new.html</code>, then enter or scan
-the key above.</li>
-<li>Print new.html, which replaces this sheet, and run <code>coopnode run</code>.
-Your catalog is restored from the other members.</li>
+<li>Install coopnode on another machine, run <code>coopnode run</code> and open the link that it prints.</li>
+<li>Create your account, choose “Use your recovery sheet”, and enter the member ID and the key above.</li>
+<li>Print the new sheet, which replaces this one. Your catalog is restored from the other members.</li>
 </ol>
-<p>If you have a backup, run <code>coopnode restore FILE</code> instead. This sheet then stays valid.</p>
+<p>If you have a backup, choose “Restore a backup” instead. This sheet then stays valid.</p>
+<p>Without a browser, run <code>coopnode init</code> and then
+<code>coopnode key recover INVITATION {member} --recovery --sheet new.html</code>.</p>
 <h2>If your keys may have been copied</h2>
 <p>Run <code>coopnode key rotate --recovery</code> on your node, then enter the key above.
 This revokes the copied keys.</p>
