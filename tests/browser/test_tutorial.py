@@ -1,0 +1,202 @@
+"""The tutorial (docs/tutorial.md) in Chromium, with two real nodes and no command after `coopnode run`.
+
+To count its screens and fields and regenerate its screenshots:
+
+    SCREENSHOTS=1 make test-long ARGS='tests/browser/test_tutorial.py -s'
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+from PIL import Image
+from playwright.async_api import Browser, Locator, Page, expect
+
+from tests.browser.page_checks import check_page
+from tests.e2e.test_setup import launch_new_node
+
+ROOT = Path(__file__).resolve().parents[2]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+
+
+@dataclass
+class Person:
+    """Someone at a browser. Each click that is counted leads to a new screen."""
+
+    page: Page
+    screens: int = 0
+    fields: int = 0
+
+    async def open(self, url: str) -> None:
+        await self.page.goto(url)
+        self.screens += 1
+
+    async def click(self, name: str | re.Pattern[str], *, within: str = "body") -> None:
+        scope = self.page.locator(within)
+        target = scope.get_by_role("button", name=name, exact=True).or_(scope.get_by_role("link", name=name, exact=True))
+        async with self.page.expect_navigation():
+            await target.first.click()
+        self.screens += 1
+
+    async def navigate(self, *names: str | re.Pattern[str]) -> None:
+        for name in names:
+            await self.click(name, within="#sidebar")
+
+    async def fill(self, values: dict[str, str | Path | bool]) -> None:
+        for label, value in values.items():
+            field = self.page.get_by_label(re.compile(f"^{re.escape(label)}")).filter(visible=True).first
+            if isinstance(value, bool):
+                await field.check()
+            elif isinstance(value, Path):
+                await field.set_input_files(value)
+            elif await field.evaluate("element => element.tagName") == "SELECT":
+                await field.select_option(value)
+            else:
+                await field.fill(value)
+            self.fields += 1
+
+    async def reload_until(self, locator: Locator) -> None:
+        async with asyncio.timeout(120):
+            while not await locator.count():
+                await asyncio.sleep(0.5)
+                await self.page.reload()
+
+    async def capture(self, name: str) -> None:
+        if os.environ.get("SCREENSHOTS") == "1":
+            with Image.open(BytesIO(await self.page.screenshot())) as image:
+                image.save(ROOT / f"docs/images/tutorial-{name}.webp", quality=80)
+
+
+@pytest.fixture
+def links(tmp_path: Path) -> Iterator[list[str]]:
+    nodes = [launch_new_node(tmp_path / name) for name in ("bakery", "hardware")]
+    yield [link for _, link in nodes]
+    for shop, _ in nodes:
+        shop.kill()
+
+
+async def enter_details(owner: Person, link: str, shop_name: str) -> None:
+    await owner.open(link)
+    await check_page(owner.page, "setup-account")
+    await owner.fill({"Username or email": "owner@example.org", "Password": "oven thistle ladder quartz"})
+    await owner.click("Continue")
+    await check_page(owner.page, "setup-shop")
+    await owner.fill({"Shop name": shop_name, "Address": "Mill Street 4", "Country": "DE"})
+    await owner.click("Continue")
+
+
+async def finish_setup(owner: Person) -> None:
+    await check_page(owner.page, "setup-recovery")
+    await owner.fill({"I have stored it safely": True})
+    await owner.click("Finish")
+    await expect(owner.page.get_by_role("heading", name="Set up your shop")).to_be_visible(timeout=120_000)
+
+
+async def import_products(owner: Person, file: str) -> None:
+    await owner.click("Add products")
+    await owner.fill({"Product file": ROOT / "examples/stocks" / file})
+    await owner.click("Import", within="main")
+    await expect(owner.page.get_by_text("products imported")).to_be_visible()
+
+
+async def prepare_to_sell(seller: Person) -> None:
+    await seller.navigate("Dashboard")
+    await seller.click("Set up shipping or pickup")
+    await seller.fill({"Shipping method": "Parcel", "Shipping rate": "4.90"})
+    await seller.click("Save")
+    await seller.navigate("Dashboard")
+    await seller.click("Enter tax and invoice details")
+    await seller.fill({"Legal business name": "Hardware Store GmbH", "Street address": "Mill Street 4"})
+    await seller.fill({"Postal code": "10115", "City": "Berlin", "VAT ID": "DE136695976"})
+    await seller.fill({"IBAN": "DE89 3704 0044 0532 0130 00"})
+    await seller.click("Save")
+    await seller.navigate("Dashboard")
+    await seller.click("Choose how you get paid")
+    await seller.click("Bank transfer")
+    await seller.click("Save")
+    await seller.navigate("Dashboard")
+    await expect(seller.page.get_by_text("4 of 7 done")).to_be_visible()
+    await seller.capture("checklist")
+
+
+async def buy(buyer: Person, site: str) -> None:
+    await buyer.open(f"{site}/?q=chisel+set")
+    await buyer.reload_until(buyer.page.get_by_role("link", name="Chisel set"))
+    await buyer.click(re.compile("Chisel set"))
+    await buyer.reload_until(buyer.page.get_by_text("Parcel"))
+    await buyer.click("Add to cart")
+    await buyer.fill({"Parcel": True})
+    await buyer.click("Check out")
+    await buyer.fill({"Name": "Gil Guest", "Email": "gil@example.org", "Street": "Elm Street 3"})
+    await buyer.fill({"Postal code": "10117", "City": "Berlin"})
+    await buyer.click(re.compile("Buy now for"))
+
+
+async def fulfill(seller: Person) -> None:
+    await seller.navigate(re.compile("^Orders"))
+    order = re.compile(r"\d{4}-00001")
+    await seller.reload_until(seller.page.get_by_role("link", name=order))
+    await seller.click(order, within="main")
+    for action in ("Mark as paid", "Mark as shipped", "Create invoice"):
+        await seller.click(action)
+    await expect(seller.page.locator("main a[href*='/invoice/']").first).to_be_visible()
+    await seller.capture("order")
+
+
+async def vote(proposer: Person, other: Person) -> None:
+    await proposer.navigate("Co-op", "New proposal")
+    await proposer.page.get_by_text("Voting settings").click()
+    await proposer.fill({"Title": "Shall we share a market stall?", "Voting period": "1m"})
+    await proposer.click("Submit proposal")
+    await other.navigate("Co-op", "Votes")
+    await other.reload_until(other.page.get_by_role("link", name="market stall"))
+    await other.click(re.compile("market stall"))
+    for voter in (proposer, other):
+        await voter.reload_until(voter.page.get_by_role("button", name="Submit vote"))
+        await voter.fill({"Yes": True})
+        await voter.click("Submit vote")
+    for voter in (proposer, other):
+        await voter.reload_until(voter.page.locator("main").get_by_text(re.compile("^passed", re.IGNORECASE)))
+
+
+async def test_two_new_nodes_reach_an_invoiced_order_and_a_vote(browser: Browser, links: list[str]) -> None:
+    baker, seller, buyer = [Person(await browser.new_page(viewport={"width": 1040, "height": 760})) for _ in range(3)]
+
+    def report(stage: str) -> None:
+        screens, fields = (sum(getattr(person, name) for person in (baker, seller, buyer)) for name in ("screens", "fields"))
+        print(f"{stage}: {screens} screens and {fields} fields so far")
+
+    await enter_details(baker, links[0], "Mill Street Bakery")
+    await check_page(baker.page, "setup-coop")
+    await baker.fill({"Name of the co-op": "Valley Traders", "Who is it for?": "fast"})
+    await baker.capture("wizard")
+    await baker.click("Create the co-op")
+    await finish_setup(baker)
+    report("First shop")
+
+    await import_products(baker, "mill-and-bakery.csv")
+    await baker.navigate("Co-op", "Invitations")
+    await baker.click("Create invitation")
+    await check_page(baker.page, "invitation")
+    await baker.capture("invitation")
+    await enter_details(seller, links[1], "Hardware Store")
+    await seller.fill({"Invitation link": await baker.page.get_by_label("Invitation link", exact=True).input_value()})
+    await seller.click("Join the co-op")
+    await finish_setup(seller)
+    await import_products(seller, "hardware.csv")
+    report("Shared co-op with products")
+
+    await prepare_to_sell(seller)
+    await buy(buyer, links[0].partition("/setup")[0])
+    await fulfill(seller)
+    report("Paid, shipped and invoiced order")
+
+    await vote(baker, seller)
+    report("Vote")
