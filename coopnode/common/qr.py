@@ -24,7 +24,7 @@ def read_qr_code(data: bytes) -> str:
     from PIL import Image
 
     with Image.open(BytesIO(resize_image(data, _SCAN_SIDE_PX))) as image:  # also applies the limits for uploads
-        code = zxingcpp.read_barcode(image, formats=zxingcpp.BarcodeFormat.QRCode)
+        code = zxingcpp.read_barcode(image, formats=zxingcpp.barcode_formats_from_str("QRCode"))
     if code is None:
         raise InvalidInputError(Message("No QR code was found in this image. Take a sharper photo, or paste the link."))
     return str(code.text)

@@ -40,7 +40,9 @@ class Person:
 
     async def click(self, name: str | re.Pattern[str], *, within: str = "body") -> None:
         scope = self.page.locator(within)
-        target = scope.get_by_role("button", name=name, exact=True).or_(scope.get_by_role("link", name=name, exact=True))
+        target = scope.get_by_role("button", name=name, exact=True).or_(
+            scope.get_by_role("link", name=name, exact=True)
+        )
         async with self.page.expect_navigation():
             await target.first.click()
         self.screens += 1
@@ -170,7 +172,9 @@ async def test_two_new_nodes_reach_an_invoiced_order_and_a_vote(browser: Browser
     baker, seller, buyer = [Person(await browser.new_page(viewport={"width": 1040, "height": 760})) for _ in range(3)]
 
     def report(stage: str) -> None:
-        screens, fields = (sum(getattr(person, name) for person in (baker, seller, buyer)) for name in ("screens", "fields"))
+        screens, fields = (
+            sum(getattr(person, name) for person in (baker, seller, buyer)) for name in ("screens", "fields")
+        )
         print(f"{stage}: {screens} screens and {fields} fields so far")
 
     await enter_details(baker, links[0], "Mill Street Bakery")

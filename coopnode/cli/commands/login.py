@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
+from coopnode.cli.commands.run import print_setup_links
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 
@@ -20,6 +21,8 @@ def login(state: CliContext, username: str, *, as_json: bool) -> None:
     The link is for USERNAME, or else for the owner, and is valid for ten minutes. It also lets a user who has lost
     their password, phone or passkey set a new one.
     """
+    if print_setup_links(state.data_dir, as_json=as_json):
+        return
     link = state.execute(CreateLoginLink(username))
     if as_json:
         output.print_json(link)

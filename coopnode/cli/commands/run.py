@@ -16,7 +16,14 @@ from urllib.parse import urlsplit
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, read_passphrase_from_env, with_examples
+from coopnode.cli.context import (
+    CliContext,
+    get_key_passphrase,
+    json_option,
+    pass_state,
+    read_passphrase_from_env,
+    with_examples,
+)
 from coopnode.cli.rpc_client import SocketRpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError

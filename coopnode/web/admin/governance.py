@@ -111,7 +111,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_proposal_form(request: web.Request) -> web.StreamResponse:
         """Show the form for one `kind` of proposal, with links to the others."""
-        return await render(request, {"kind": request.query.get("kind", "")}, "")
+        return await render(request, {name: request.query.get(name, "") for name in ("kind", "application")}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
         applications = (await admin.node.execute(ListApplications())).applications

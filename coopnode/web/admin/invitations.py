@@ -11,8 +11,10 @@ from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.qr import render_qr_svg
+from coopnode.common.schemas import Json
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import (
+    AttestMember,
     CreateInvitation,
     ListApplications,
     ListInvitations,
@@ -22,6 +24,9 @@ from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.governance.parameters import get_criteria
+from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware.redirects import see_other
@@ -40,13 +45,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
         urls = await _get_endpoints(node, request)
+        if joining.is_waiting(node.context):
+            return see_other(joining.PATH)
         invitations = (await node.execute(ListInvitations(urls))).invitations
         site = node.context.config.public_url or str(request.url.origin())
-        page = {
+        page: Json = {
             "form": form,
             "errors": errors,
             "warning": await _get_warning(node, urls),
             "applications": await node.execute(ListApplications()),
+            "criteria": get_criteria(node.context.require_membership().roster.policy),
             "invitations": invitations,
             "links": {entry.id: f"{site}/join#{entry.invitation}" for entry in invitations},
             "selected": request.query.get("qr", ""),
@@ -69,6 +77,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await node.execute(RevokeInvitation(form.get("id", "")))
         return see_other(PATH, done="invitation_revoked")
 
+    async def attest_applicant(_request: web.Request, form: Form) -> web.StreamResponse:
+        """Confirm publicly, for a year, that an applicant meets a membership criterion."""
+        until_ms = node.context.env.now_ms() + 365 * DAY_MS
+        await node.execute(AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms))
+        return see_other(PATH, done="awaiting_block")
+
+    yield admin.form_route(f"{PATH}/attest", attest_applicant, Permission.GOVERNANCE_VOTE)
     yield admin.page_route(PATH, show_invitations, Permission.GOVERNANCE_VOTE)
     yield admin.form_route(PATH, create_invitation, Permission.GOVERNANCE_VOTE)
     yield admin.form_route(f"{PATH}/revoke", revoke_invitation, Permission.GOVERNANCE_VOTE)

@@ -47,7 +47,8 @@ async def read_invitation(request: web.Request, form: Form) -> str:
     upload = (await request.post()).get("qr")
     if isinstance(upload, web.FileField):
         try:
-            return await asyncio.to_thread(lambda: read_qr_code(upload.file.read()))
+            with upload.file:
+                return await asyncio.to_thread(lambda: read_qr_code(upload.file.read()))
         except InvalidInputError as error:
             raise InvalidInputError(error.message).for_field("qr") from error
     if not form.get("invitation", "").strip():

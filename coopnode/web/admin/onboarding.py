@@ -16,6 +16,7 @@ from coopnode.node.connectivity.address_test import is_publicly_reachable
 from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.legal_pages import LegalPage, load_legal_page
 from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.invoices.requirements import list_missing_settings
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.payments.methods import load_payment_methods
 from coopnode.sales.shipping.operations import list_shipping_methods
@@ -53,14 +54,12 @@ def get_checklist(
     """Return whether each setup task is done, or {} if the owner has hidden the checklist."""
     if tx.meta.get(HIDDEN_KEY):
         return {}
-    context, invoices = node.context, load_invoice_settings(tx)
-    issuer = get_issuer(tx, context, invoices)
-    has_tax_status = bool(issuer.vat_id or issuer.tax_number or invoices.exemption_reason)
+    context = node.context
     return {
         "products": catalog.get_member(context.member_id)["listings"] > 0,
         "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods),
         "payment": bool(load_payment_methods(tx)),
-        "invoices": has_tax_status and all((issuer.name, issuer.address, issuer.city, issuer.country)),
+        "invoices": not list_missing_settings(get_issuer(tx, context, load_invoice_settings(tx))),
         "legal": all(load_legal_page(tx, page) for page in LegalPage),
         "address": is_publicly_reachable(tx, report),
         "backup": node.backups.failure is None and bool(node.backups.list_backups()),

@@ -20,6 +20,7 @@ from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
 from coopnode.node.https.manager import check_acme_installed
 from coopnode.node.notifications.scheduler import send_test_notification
+from coopnode.node.runtime import NodeRuntime
 from coopnode.node.settings import TRIAL_MINUTES
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -178,7 +179,7 @@ def _create_restart_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Restart the node to apply the saved settings."""
         saved = node.settings.load_saved()  # an invalid file is reported while the node is still running
         page = {
-            "next_url": _get_url_after_restart(request, node.context.config, saved),
+            "next_url": _get_url_after_restart(request, node, saved),
             "public_url": saved.public_url,
             "trial_minutes": TRIAL_MINUTES if node.context.data_dir.settings_trial.exists() else 0,
         }
@@ -205,10 +206,11 @@ def _read_field(form: Form, name: str) -> str | None:
     return form.get(name)
 
 
-def _get_url_after_restart(request: web.Request, running: NodeConfig, saved: NodeConfig) -> str:
+def _get_url_after_restart(request: web.Request, node: NodeRuntime, saved: NodeConfig) -> str:
     """Return where this browser will find the dashboard."""
+    running, port = node.context.config, urlsplit(node.url).port
     if running.public_url != saved.public_url != "" and request.host == urlsplit(running.public_url).netloc:
         return f"{saved.public_url}/admin"
-    if saved.port not in (0, running.port) and request.url.port == running.port:
+    if saved.port not in (0, port) and request.url.port == port:
         return str(request.url.origin().with_port(saved.port) / "admin")
     return "/admin"

@@ -216,7 +216,7 @@ class SetupWizard:
             raise InvalidInputError("Choose a backup file.").for_field("backup")
 
         def restore() -> None:
-            with tempfile.NamedTemporaryFile(prefix="coopnode-") as copy:  # the upload has no path
+            with upload.file, tempfile.NamedTemporaryFile(prefix="coopnode-") as copy:  # the upload has no path
                 shutil.copyfileobj(upload.file, copy)
                 copy.flush()
                 self._builder.restore(Path(copy.name), form.get("passphrase") or None)

@@ -22,13 +22,15 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import open_context
-from coopnode.governance.members.rpc_schemas import CreateInvitation, ListInvitations
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, ListInvitations
 from coopnode.node.setup.builder import NodeBuilder
 from coopnode.web.setup.server import create_setup_app
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, log_in_admin, member, node
+from tests.unit.web.admin.test_settings import cheap_key_derivation
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
-__all__ = ["coop", "member", "node"]
+__all__ = ["cheap_key_derivation", "coop", "member", "node"]
 PASSWORD = "oven thistle ladder quartz"
 SHOP = {"name": "Mill", "email": "mill@example.org", "address": "Lane 1\r\nBern", "country": "CH", "currency": "CHF"}
 
@@ -79,7 +81,10 @@ async def run_wizard(data_dir: DataDirectory, jar: aiohttp.CookieJar | None = No
     data_dir.create()
     update_settings(data_dir.config, {"discovery": False})
     builder = NodeBuilder(data_dir, Environment())
-    async with TestServer(create_setup_app(builder, NodeConfig(), lambda: None)) as server, create_client(jar) as client:
+    async with (
+        TestServer(create_setup_app(builder, NodeConfig(), lambda: None)) as server,
+        create_client(jar) as client,
+    ):
         yield WizardBrowser(builder, str(server.make_url("")), client)
 
 
@@ -172,9 +177,11 @@ async def test_invalid_entries_are_kept_with_a_message_beside_each(home: DataDir
         assert ">Lane 1</textarea>" in wizard.text
 
 
-async def test_unusable_invitation_leaves_nothing_behind(home: DataDirectory, member: AdminSession, node: RunningNode) -> None:
+async def test_unusable_invitation_leaves_nothing_behind(
+    home: DataDirectory, member: AdminSession, node: RunningNode
+) -> None:
     revoked = await invite(node)
-    (listed,) = (await node.node.execute(ListInvitations())).invitations
+    listed, _of_the_harness = (await node.node.execute(ListInvitations())).invitations
     await member.post_form("/admin/invitations/revoke", id=listed.id)
     assert "Revoked" in (await member.get("/admin/invitations")).text
     unreachable = (await node.node.execute(CreateInvitation(endpoints=["http://127.0.0.1:1"]))).invitation
@@ -196,9 +203,13 @@ async def test_unusable_invitation_leaves_nothing_behind(home: DataDirectory, me
     assert len(node.node.context.require_membership().roster.members) == 1
 
 
-async def test_member_joins_by_qr_code_and_later_recovers(tmp_path: Path, member: AdminSession, node: RunningNode) -> None:
+async def test_member_joins_by_qr_code_and_later_recovers(
+    tmp_path: Path, member: AdminSession, node: RunningNode
+) -> None:
     await member.post_form("/admin/invitations", uses="1", days="7")
-    (link,) = re.findall(r'value="(http[^"]+/join#coopnode:[^"]+)"', (await member.get("/admin/invitations")).text)
+    link, _of_the_harness = re.findall(
+        r'value="(http[^"]+/join#coopnode:[^"]+)"', (await member.get("/admin/invitations")).text
+    )
     segno.make_qr(link).save(image := BytesIO(), kind="png", scale=4)
     first, second = DataDirectory(tmp_path / "first"), DataDirectory(tmp_path / "second")
     async with run_wizard(first) as wizard:
@@ -227,6 +238,20 @@ async def test_member_joins_by_qr_code_and_later_recovers(tmp_path: Path, member
     async with run_installed(second) as recovered:
         assert recovered.node.context.member_id.hex() == sheet.member
         await wait_until(lambda: recovered.node.context.is_member, 60)
+
+
+async def test_applicant_waits_until_the_members_admit_them(tmp_path: Path) -> None:
+    network = LocalCoop(tmp_path)
+    founder, applicant = network.add_node("Anna"), network.add_node("Mill")
+    founder.run_operation(rpc(CreateCoop), name="Wholesale", charter="distributors")
+    with founder.lock, applicant.lock:
+        async with running_node(founder) as inviting, running_node(applicant) as applying:
+            owner = await log_in_admin(applying)
+            await owner.post_form("/admin/coop", action="join", invitation=await invite(inviting))
+            assert (await owner.get("/admin")).headers["Location"] == "/admin/coop"
+            assert "Its members vote on it" in (await owner.get("/admin/coop")).text
+            page = (await (await log_in_admin(inviting)).get("/admin/invitations")).text
+            assert f"/admin/propose?kind=admit&amp;application={applicant.context.member_id.hex()}" in page
 
 
 async def test_backup_is_restored_at_this_machines_address(home: DataDirectory, node: RunningNode) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from coopnode.common import config
+from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.settings import SettingsService, revert_trial
@@ -27,6 +28,11 @@ HOUR_MS = 3_600_000
 
 def read_file(node: RunningNode) -> dict[str, Any]:
     return tomllib.loads(node.node.context.data_dir.config.read_text())
+
+
+@pytest.fixture(autouse=True)
+def cheap_key_derivation(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(keystore, "ARGON2_KIB", 64)
 
 
 @pytest.fixture
