@@ -5,7 +5,7 @@ A line matches several products, each with its sellers. The buyer and the planne
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from coopnode.common.schemas import Json
@@ -109,9 +109,16 @@ class LineMatch:
 
     @property
     def cheapest_product(self) -> MatchedProduct | None:
-        """The cheapest matching product that the planner may buy, preferring those with a price."""
+        """The product shown for this line: the cheapest acceptable one, preferring those with a price."""
 
         def cost(product: MatchedProduct) -> tuple[bool, int]:
             return product.best_offer.cost_minor is None, product.best_offer.cost_minor or 0
 
         return min(self.acceptable_products, key=cost, default=None)
+
+    def without_substitutes(self) -> LineMatch:
+        """Return the match with only the shown product, or with those that the buyer has selected."""
+        shown = self.cheapest_product
+        if shown is None or (self.preference.only and not self.is_stale):
+            return self
+        return replace(self, products=(shown,))

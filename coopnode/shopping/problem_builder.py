@@ -67,12 +67,14 @@ class TripOptions:
     end: SearchLocation | None = None
     """None means returning to the start."""
     departure: datetime | None = None
-    """Local time at the start. None picks a time when the shops are open."""
+    """The earliest local time at the start. None picks a time when the shops are open."""
     vehicle: TravelVehicle = TravelVehicle.CAR
     max_stops: int | None = None
     max_distance_m: int | None = None
     max_minutes: int | None = None
     budget_minor: int | None = None
+    allows_substitutes: bool = False
+    """Whether a plan may buy another acceptable product than the one shown for a line."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +88,7 @@ class TripSeller:
     opening_hours: str
     country: str
     shipping_terms: tuple[ShippingTerms, ...]
+    address: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +124,8 @@ def build_trip_problem(
     matches: Sequence[LineMatch], get_seller: Callable[[str], TripSeller], options: TripOptions, now: datetime
 ) -> TripProblem:
     """Build the planner's input from the matched lines of a shopping list. *now* is the local time at the start."""
+    if not options.allows_substitutes:
+        matches = [match.without_substitutes() for match in matches]
     currency = _choose_currency(matches)
     plannable: list[LineMatch] = []
     choices: list[list[tuple[MatchedProduct, SellerOffer]]] = []

@@ -129,6 +129,7 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
     max_distance_m: MaxDistanceM | None = None
     max_minutes: MaxMinutes | None = None
     budget_minor: MaxBudgetMinor | None = None
+    substitutes: bool = False
     criteria: tuple[str, ...] = ()
     solver_time_s: Annotated[int, Meta(ge=0, le=MAX_MEMBER_SOLVER_S)] = 0
 

@@ -68,7 +68,7 @@ class TripPlanRequest(ListMatchRequest, frozen=True, kw_only=True):
         str,
         Meta(
             pattern=r"^([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2})?$",
-            description="Departure time: 2027-03-14T09:30. Empty: when most shops are open.",
+            description="Earliest departure: 2027-03-14T09:30. Empty: when most shops are open.",
         ),
     ] = ""
     vehicle: VehicleName = "car"
@@ -80,6 +80,9 @@ class TripPlanRequest(ListMatchRequest, frozen=True, kw_only=True):
     max_distance_m: MaxDistanceM | None = None
     max_minutes: MaxMinutes | None = None
     budget_minor: MaxBudgetMinor | None = None
+    substitutes: Annotated[
+        bool, describe_field("Whether a line may be filled with any acceptable product, not only the cheapest.")
+    ] = False
     solver_time_s: Annotated[
         int,
         Meta(ge=0, le=MAX_SOLVER_S, description="Seconds to spend on proving that the plan for `mode` is optimal."),
@@ -143,6 +146,7 @@ class TripPurchaseSchema(ApiResponse, frozen=True, kw_only=True):
     quantity: int
     quantity_text: str
     cost: PriceSchema
+    replaces: Annotated[str | None, describe_field("For a substitute, the title of the line's cheapest product.")]
 
 
 class TripStopSchema(ApiResponse, frozen=True, kw_only=True):
@@ -150,10 +154,12 @@ class TripStopSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
+    address: str
     lat_e7: int
     lon_e7: int
     arrival: LocalTimeText
     departure: LocalTimeText
+    wait_s: Annotated[int, describe_field("Time spent waiting for the shop to open, before `arrival`.")]
     distance_m: Annotated[int, describe_field("Distance from the previous stop.")]
     items: tuple[TripPurchaseSchema, ...]
 

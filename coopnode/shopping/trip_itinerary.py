@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from coopnode.catalog.shipping_terms import ShippingTerms
-from coopnode.shopping.match_models import LineMatch, SellerOffer
+from coopnode.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.shopping.optimality import OptimalityReport
-from coopnode.shopping.planner.plan import PlannedPurchase, PurchasePlan, ShortfallReason
-from coopnode.shopping.planner.problem import PlanningMode
+from coopnode.shopping.planner.plan import PlannedPurchase, PlannedStop, PurchasePlan, ShortfallReason
+from coopnode.shopping.planner.problem import PlanningMode, PurchaserProblem
 from coopnode.shopping.problem_builder import TripProblem, TripSeller
 
 
@@ -28,6 +28,12 @@ class TripItem:
     price_minor: int
     """For the whole quantity."""
 
+    @property
+    def replaced_product(self) -> MatchedProduct | None:
+        """The product that was shown for the line, if this item is a substitute for it."""
+        shown = self.match.cheapest_product
+        return None if shown is None or self.offer in shown.offers else shown
+
 
 @dataclass(frozen=True, slots=True)
 class TripVisit:
@@ -37,6 +43,8 @@ class TripVisit:
     arrival: datetime
     """The opening time, if the buyer would otherwise arrive earlier."""
     departure: datetime
+    wait_s: int
+    """Time spent waiting for the shop to open, before `arrival`."""
     distance_m: int
     """From the previous place. 0 if the trip starts here."""
     items: tuple[TripItem, ...]
@@ -68,7 +76,10 @@ class ShoppingTrip:
 
     mode: PlanningMode
     currency: str
+    earliest_departure: datetime
+    """The time from which the trip was planned."""
     departure: datetime
+    """Later than `earliest_departure` if that avoids waiting for a shop to open."""
     return_time: datetime
     visits: tuple[TripVisit, ...]
     deliveries: tuple[TripDelivery, ...]
@@ -88,6 +99,10 @@ class ShoppingTrip:
         """The total paid to the shops."""
         return self.goods_minor + self.delivery_minor
 
+    def is_same_trip(self, other: ShoppingTrip) -> bool:
+        """Return whether both plans buy the same goods with the same stops and deliveries."""
+        return (self.visits, self.deliveries) == (other.visits, other.deliveries)
+
 
 def build_shopping_trip(
     trip_problem: TripProblem, plan: PurchasePlan, optimality: OptimalityReport | None = None
@@ -99,17 +114,20 @@ def build_shopping_trip(
         (shipped if purchase.delivered else pickups)[trip_problem.problem.offers[purchase.offer].shop].append(purchase)
     previous_place = trip_problem.problem.travel.start
     visits = []
+    delay_s = unabsorbed_s = find_departure_delay_s(trip_problem.problem, plan.stops)
     for stop in plan.stops:
+        wait_s, unabsorbed_s = max(0, stop.wait_s - unabsorbed_s), max(0, unabsorbed_s - stop.wait_s)
         place = trip_problem.problem.shops[stop.shop].place
         assert place is not None, "a visited shop has a location"
         distance_m = 0 if previous_place is None else trip_problem.problem.travel.distances_m[previous_place][place]
-        arrival = trip_problem.departure + timedelta(seconds=stop.arrive_s + stop.wait_s)
-        departure = trip_problem.departure + timedelta(seconds=stop.leave_s)
+        arrival = trip_problem.departure + timedelta(seconds=stop.arrive_s + stop.wait_s + unabsorbed_s)
+        departure = trip_problem.departure + timedelta(seconds=stop.leave_s + unabsorbed_s)
         visits.append(
             TripVisit(
                 trip_problem.sellers[stop.shop],
                 arrival,
                 departure,
+                wait_s,
                 distance_m,
                 _build_items(trip_problem, pickups[stop.shop]),
             )
@@ -136,6 +154,7 @@ def build_shopping_trip(
         plan.mode,
         trip_problem.currency,
         trip_problem.departure,
+        trip_problem.departure + timedelta(seconds=delay_s),
         trip_problem.departure + timedelta(seconds=plan.duration_s),
         tuple(visits),
         tuple(deliveries),
@@ -144,10 +163,24 @@ def build_shopping_trip(
         plan.delivery_minor,
         plan.travel_minor,
         plan.distance_m,
-        plan.duration_s,
+        plan.duration_s - delay_s,
         trip_problem.is_by_road,
         optimality,
     )
+
+
+def find_departure_delay_s(problem: PurchaserProblem, stops: Sequence[PlannedStop]) -> int:
+    """Return how much later, in seconds, a trip can start without ending later or missing a closing time.
+
+    This is the route's forward time slack (Savelsbergh 1992), limited to its waiting time and rounded down to minutes.
+    """
+    waited_s, limits_s = 0, []
+    for stop in stops:
+        waited_s += stop.wait_s
+        if windows := problem.shops[stop.shop].windows_s:
+            closes_s = next(end for _, end in windows if end >= stop.leave_s)
+            limits_s.append(waited_s + closes_s - stop.leave_s)
+    return min([waited_s, *limits_s]) // 60 * 60
 
 
 def _build_items(trip_problem: TripProblem, purchases: Sequence[PlannedPurchase]) -> tuple[TripItem, ...]:

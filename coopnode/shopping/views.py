@@ -53,10 +53,12 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
             TripStopSchema(
                 member=visit.seller.member,
                 member_name=visit.seller.name,
+                address=visit.seller.address,
                 lat_e7=visit.seller.place.lat_e7,
                 lon_e7=visit.seller.place.lon_e7,
                 arrival=visit.arrival.isoformat(timespec="minutes"),
                 departure=visit.departure.isoformat(timespec="minutes"),
+                wait_s=visit.wait_s,
                 distance_m=visit.distance_m,
                 items=tuple(map(_serialize_item, visit.items)),
             )
@@ -147,4 +149,5 @@ def _serialize_item(item: TripItem) -> TripPurchaseSchema:
         quantity=item.quantity,
         quantity_text=labels.format_item_quantity(item),
         cost=PriceSchema.from_minor(item.price_minor, item.offer.listing["price"]["currency"]),
+        replaces=None if item.replaced_product is None else item.replaced_product.best_offer.listing["title"],
     )

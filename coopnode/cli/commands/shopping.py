@@ -159,7 +159,7 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
     help="Start: coordinates such as 52.5163,13.3777, or a town with members. Default: the first shop.",
 )
 @click.option("--to", "end", default="", help="Destination. Default: the start.")
-@click.option("--departure", default="", help="Departure time: 2027-03-14T09:30. Default: when the shops are open.")
+@click.option("--departure", default="", help="Earliest departure: 2027-03-14T09:30. Default: when the shops are open.")
 @click.option(
     "--vehicle", type=click.Choice(get_args(VehicleName)), default="car", show_default=True, help="Mode of travel."
 )
@@ -170,6 +170,7 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
 @click.option("--max-km", type=click.IntRange(1, 10_000), help="Maximum distance in kilometers.")
 @click.option("--max-minutes", type=click.IntRange(1, 1_440), help="Maximum duration in minutes.")
 @click.option("--budget", help="Maximum cost, including shipping.")
+@click.option("--substitutes", is_flag=True, help="Allow similar products to those that `match` shows.")
 @click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this criterion.")
 @click.option(
     "--solver-time",
@@ -198,6 +199,7 @@ def plan_route(
     max_km: int | None,
     max_minutes: int | None,
     budget: str | None,
+    substitutes: bool,
     criteria: tuple[str, ...],
     solver_time_s: int | None,
     as_json: bool,
@@ -214,6 +216,7 @@ def plan_route(
         max_distance_m=None if max_km is None else max_km * 1_000,
         max_minutes=max_minutes,
         budget_minor=None if budget is None else _parse_budget(state, budget),
+        substitutes=substitutes,
         criteria=criteria,
         solver_time_s=solver_time_s or 0,
     )
@@ -243,7 +246,10 @@ def print_plan(plan: TripPlanSchema) -> None:
     """Print a shopping trip's pickup stops, its shipments and the items that were not found."""
     for number, stop in enumerate(plan.stops, 1):
         arrival = datetime.fromisoformat(stop.arrival)
-        output.print_line(f"{number}. {stop.member_name}, {arrival:%H:%M}, {stop.distance_m / 1_000:.1f} km")
+        wait = f", after waiting {stop.wait_s // 60} min for it to open" if stop.wait_s >= 60 else ""
+        output.print_line(f"{number}. {stop.member_name}, {arrival:%H:%M}, {stop.distance_m / 1_000:.1f} km{wait}")
+        if stop.address:
+            output.print_line(f"   {', '.join(stop.address.splitlines())}")
         _print_items(stop.items)
     for shipment in plan.shipments:
         output.print_line(
@@ -256,7 +262,8 @@ def print_plan(plan: TripPlanSchema) -> None:
 
 def _print_items(items: Iterable[TripPurchaseSchema]) -> None:
     for item in items:
-        output.print_line(f"   {item.quantity_text} {item.title}, {item.cost.text}")
+        replaces = f" (instead of {item.replaces})" if item.replaces else ""
+        output.print_line(f"   {item.quantity_text} {item.title}{replaces}, {item.cost.text}")
 
 
 def _format_plan_row(plan: TripPlanSchema) -> tuple[str, ...]:

@@ -170,6 +170,7 @@ def _to_trip_options(
         request.max_distance_m,
         request.max_minutes,
         request.budget_minor,
+        request.substitutes,
     )
 
 

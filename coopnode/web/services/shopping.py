@@ -181,4 +181,5 @@ def _load_seller(tx: Transaction, catalog: CatalogReader, member: str) -> TripSe
         profile.get("opening_hours", ""),
         profile.get("country", ""),
         shipping_terms.list_shipping_terms(tx, member_id),
+        profile.get("address", ""),
     )

@@ -82,7 +82,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 "encoded_list": shopping_models.encode_list_link(shopping_list),
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
-                "total": _get_cheapest_total(matches),
+                "totals": _sum_cheapest_offers(matches),
                 "coverage": catalog.get_coverage(),
                 "note": listing_lookup.get_partial_replica_note(node, catalog),
             }
@@ -161,13 +161,10 @@ def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
     return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
 
 
-def _get_cheapest_total(matches: Sequence[LineMatch]) -> Json | None:
-    """Return the cost of a shopping list at the cheapest offers, or None if nothing has a price.
-
-    If the offers use several currencies, only the currency with the largest sum is counted.
-    """
+def _sum_cheapest_offers(matches: Sequence[LineMatch]) -> Counter[str]:
+    """Return the cost of a shopping list at the cheapest offers, in minor units per currency."""
     sums: Counter[str] = Counter()
     for product in filter(None, (match.cheapest_product for match in matches)):
         if product.best_offer.cost_minor is not None:
             sums[product.best_offer.listing["price"]["currency"]] += product.best_offer.cost_minor
-    return {"currency": (currency := max(sums, key=lambda name: sums[name])), "minor": sums[currency]} if sums else None
+    return sums

@@ -40,7 +40,10 @@ from coopnode.web.shop.shopping import MultiForm, parse_list_form, read_multi_fo
 PATH = "/list/plan"
 GUEST_SOLVER_S = 10
 """Exact solver time allowed for a guest."""
-FIELDS = ("near", "end", "departure", "vehicle", "max_stops", "max_km", "max_minutes", "budget", "mode", "optimize")
+FIELDS = (
+    *("near", "end", "departure", "vehicle", "substitutes"),
+    *("max_stops", "max_km", "max_minutes", "budget", "mode", "optimize"),
+)
 """The trip form's fields, other than criteria."""
 _MAX_LIMITS = {"max_stops": 50, "max_km": 1_000, "max_minutes": 1_440, "budget": 1_000_000}
 START_ANCHOR, END_ANCHOR = "#start", "#end"
@@ -79,6 +82,7 @@ class TripForm:
             None if limits["max_km"] is None else limits["max_km"] * 1_000,
             limits["max_minutes"],
             None if limits["budget"] is None else limits["budget"] * 10 ** currency_exponent(currency),
+            bool(self["substitutes"]),
         )
 
     def to_query_string(self, departure: str) -> str:
@@ -133,14 +137,14 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         ]
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
-            departure = f"{selected.departure:%Y-%m-%dT%H:%M}"
+            departure = f"{selected.earliest_departure:%Y-%m-%dT%H:%M}"
             return {
                 "encoded_list": shopping_models.encode_list_link(shopping_list),
                 "trip_form": trip_form,
                 "item_count": len(shopping_list.parse_lines()),
                 "departure": departure,
                 "query_string": trip_form.to_query_string(departure),
-                "plans": plans,
+                "plan_groups": _group_equal_plans(plans, selected),
                 "selected": selected,
                 "solver_time_s": GUEST_SOLVER_S,
                 "trip_map": trip_map,
@@ -205,6 +209,18 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         web.post("/list/shopping.gpx", download_gpx),
         web.post("/list/shopping.ics", download_calendar),
     ]
+
+
+def _group_equal_plans(plans: Mapping[PlanningMode, ShoppingTrip], selected: ShoppingTrip) -> list[list[ShoppingTrip]]:
+    """Group the plans that describe the same trip. The selected plan comes first in its group."""
+    groups: list[list[ShoppingTrip]] = []
+    for plan in plans.values():
+        group = next((group for group in groups if group[0].is_same_trip(plan)), None)
+        if group is None:
+            groups.append([plan])
+        else:
+            group.insert(0 if plan is selected else len(group), plan)
+    return groups
 
 
 def _build_markers(plan: ShoppingTrip, trip: TripOptions) -> list[MapMarker]:
