@@ -72,6 +72,7 @@ nav:
       - operators/command-line.md
       - operators/backups.md
       - operators/guest-data.md
+      - operators/places-and-maps.md
       - operators/monitoring.md
       - operators/scaling.md
       - operators/hosting.md

@@ -93,6 +93,7 @@ TOPICS = {
         "restore": CommandEntry("backup:restore", "Restore a backup into a data directory."),
         "key": CommandEntry("key:key", "Rotate, encrypt and inspect this member's keys."),
         "notify": CommandEntry("status:notify", "Send a test notification by webhook and email."),
+        "place": CommandEntry("place:place", "Manage the towns and postal codes that buyers can enter."),
         "host": CommandEntry("host:host", "Host sellers who do not run their own node."),
         "db": CommandEntry("db:db", "Move the database between SQLite and PostgreSQL."),
         "worker": CommandEntry("worker:worker", "Run an extra web server for a busy node that uses PostgreSQL."),

@@ -344,18 +344,40 @@ class NodeConfig:
         is_secret=True,
     )
 
+    geocoder_url: str = define_setting(
+        "",
+        SettingSection.MAPS,
+        Message("Geocoding server"),
+        Message(
+            "Search URL of a Nominatim or Photon server, such as https://nominatim.openstreetmap.org/search. It "
+            "receives the place names that buyers enter, but not their IP addresses."
+        ),
+    )
+    map_tile_url: str = define_setting(
+        "",
+        SettingSection.MAPS,
+        Message("Map tile server"),
+        Message("URL template of the tiles for street maps. If empty, maps show only markers and distances."),
+    )
+    map_attribution: str = define_setting(
+        "© OpenStreetMap contributors",
+        SettingSection.MAPS,
+        Message("Map credit"),
+        Message("Shown below each map, as the license of the tiles requires."),
+    )
+    routing_server_url: str = define_setting(
+        "",
+        SettingSection.MAPS,
+        Message("Routing server"),
+        Message("URL of an OSRM-compatible server for trip planning."),
+    )
+
     workers: int = define_setting(
         0,
         SettingSection.SYSTEM,
         Message("Worker processes"),
         Message("Additional processes that serve buyers."),
         bounds=(0, MAX_WORKERS),
-    )
-    routing_server_url: str = define_setting(
-        "",
-        SettingSection.SYSTEM,
-        Message("Routing server"),
-        Message("URL of an OSRM-compatible server for trip planning."),
     )
     metrics_allowed_networks: tuple[str, ...] = define_setting(
         (),
@@ -489,14 +511,20 @@ def validate_config(path: Path, config: NodeConfig) -> None:
             "{setting} must begin with postgresql://, or be empty to use SQLite in the data directory.",
             setting=_describe_source(path, "database_url"),
         )
-    for name in ("public_url", "webhook_url", "routing_server_url", "hosted_by"):
+    for name in ("public_url", "webhook_url", "geocoder_url", "map_tile_url", "routing_server_url", "hosted_by"):
         url = getattr(config, name)
-        if url and not url.startswith(("http://", "https://")):
+        if url and not _is_web_url(url):
             raise NodeError(
                 "{setting} must begin with http:// or https://, not {url!r}.",
                 setting=_describe_source(path, name),
                 url=url,
             )
+    if config.map_tile_url and sorted(re.findall(r"\{[^}]*\}", config.map_tile_url)) != ["{x}", "{y}", "{z}"]:
+        raise NodeError(
+            "{setting} must look like {example}.",
+            setting=_describe_source(path, "map_tile_url"),
+            example="https://tile.openstreetmap.org/{z}/{x}/{y}.png",
+        )
     if config.public_url and not _is_dialable_url(config.public_url):
         raise NodeError(
             "{setting} must be a host with an optional port (80, 443 or above 1023), such as "
@@ -574,6 +602,14 @@ def _get_syntax_hint(value: str) -> str:
     if value[:1].isalpha() or value[:1] in _SMART_QUOTES:
         return ' Strings need straight quotes, "like this".'
     return ""
+
+
+def _is_web_url(url: str) -> bool:
+    try:
+        urlsplit(url)
+    except ValueError:  # unbalanced brackets
+        return False
+    return url.startswith(("http://", "https://"))
 
 
 def _is_dialable_url(url: str) -> bool:

@@ -22,6 +22,7 @@ class SettingSection(StrEnum):
     BACKUPS = "backups"
     NETWORK = "network"
     STORAGE = "storage"
+    MAPS = "maps"
     SYSTEM = "system"
 
 

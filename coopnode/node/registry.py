@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from coopnode.accounts import audit as audit_log
 from coopnode.accounts import users
+from coopnode.catalog.places import gazetteer
 from coopnode.common.errors import NotFoundError
 from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import calendar as room_calendar
@@ -61,6 +62,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
     for operation in (
         *users.OPERATIONS,
         *audit_log.OPERATIONS,
+        *gazetteer.OPERATIONS,
         *room_calendar.OPERATIONS,
         *room_export.OPERATIONS,
         *room_guests.OPERATIONS,

@@ -33,6 +33,7 @@ from coopnode.inventory import image_gc
 from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
+from coopnode.node.map_servers import Geocoder
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
 from coopnode.p2p.admission import close_replaced_sessions
@@ -104,6 +105,7 @@ class NodeRuntime:
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.feeds = FeedScheduler(self)
         self.stripe = StripeReconciler(self)
+        self.geocoder = Geocoder(context.env)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.reachability = ReachabilityService(self, self.delivery_loop.announce)

@@ -100,8 +100,13 @@ class ShoppingTrip:
         return self.goods_minor + self.delivery_minor
 
     def is_same_trip(self, other: ShoppingTrip) -> bool:
-        """Return whether both plans buy the same goods with the same stops and deliveries."""
-        return (self.visits, self.deliveries) == (other.visits, other.deliveries)
+        """Return whether both plans buy the same goods in the same way, possibly in the opposite direction."""
+
+        def summarize(trip: ShoppingTrip) -> tuple[object, ...]:
+            pickups = {visit.seller.member: visit.items for visit in trip.visits}
+            return pickups, trip.deliveries, trip.distance_m, trip.duration_s
+
+        return summarize(self) == summarize(other)
 
 
 def build_shopping_trip(

@@ -34,6 +34,7 @@ from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.storage.tables.payment_tasks import PaymentTaskTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
+from coopnode.storage.tables.places import PlaceTable
 from coopnode.storage.tables.poll_archive import PollArchiveTable
 from coopnode.storage.tables.predecessors import PredecessorTable
 from coopnode.storage.tables.relay import RelayTable
@@ -95,6 +96,7 @@ class Transaction:
     poll_archive: PollArchiveTable
     predecessors: PredecessorTable
     peers: PeerTable
+    places: PlaceTable
     pending_edits: PendingEditTable
     inventory: InventoryTable
     users: UserTable
@@ -283,6 +285,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         PollArchiveTable(connection),
         PredecessorTable(connection),
         PeerTable(connection),
+        PlaceTable(connection),
         PendingEditTable(connection),
         InventoryTable(connection),
         UserTable(connection),

@@ -788,6 +788,18 @@ CREATE TABLE email_blocks (
     until_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
+-- Imported postal code areas, once for each key by which they are found.
+CREATE TABLE places (
+    search_key TEXT NOT NULL,
+    country TEXT NOT NULL,
+    postcode TEXT NOT NULL,
+    name TEXT NOT NULL,
+    region TEXT NOT NULL,
+    lat_e7 INTEGER NOT NULL,
+    lon_e7 INTEGER NOT NULL,
+    PRIMARY KEY (search_key, country, postcode, name, region)
+) STRICT, WITHOUT ROWID;
+
 -- Goal room reminders.
 CREATE TABLE room_reminders (
     room BLOB,

@@ -58,7 +58,7 @@ from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-from coopnode.web.services import image_proxy
+from coopnode.web.services import image_proxy, tile_proxy
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop import routes, sitemap
@@ -128,7 +128,7 @@ def create_app(
     app.router.add_routes(list(streams.create_routes(node, cache)))
     app.router.add_routes(list(governance.create_routes(node, cache)))
     app.router.add_routes(list(sitemap.create_routes(node, cache)))
-    app.router.add_routes(list(image_proxy.create_routes(node, cache)))
+    app.router.add_routes([*image_proxy.create_routes(node, cache), *tile_proxy.create_routes(node)])
     app.router.add_routes(list(routes.create_routes(node, cache, shopping, checkout)))
     app.router.add_routes(verifier.create_routes())
     app.router.add_routes(list(endpoints.create_routes(node, readiness, metrics)))

@@ -240,6 +240,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-goods": f"/admin/storefronts/items?member={me}&sku=lamp",
         "own-delivery": "/admin/shipping",
         "own-taxes": "/admin/taxes",
+        "own-places": "/admin/places",
         "admin-guests": "/admin/guests",
         "own-discounts": "/admin/discounts",
         "own-treasury": "/admin/treasury",

@@ -6,6 +6,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from coopnode.catalog.places.rpc_schemas import PostalArea
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import ProfileInput
@@ -54,6 +55,26 @@ _EXAMPLE_IBAN = "DE89370400440532013000"
 _TRANSFER = PaymentMethodSettings("transfer", due_days=7, iban=_EXAMPLE_IBAN, text="This is a demo. Do not send money.")
 _INVOICE = PaymentMethodSettings("invoice", due_days=14, iban=_EXAMPLE_IBAN)
 _LINK = PaymentMethodSettings("link", "Example Pay", url="https://pay.example.org/bicycles")
+
+POSTAL_AREAS = [
+    PostalArea("CH", postcode, name, region, lat_e3 * 10_000, lon_e3 * 10_000)
+    for postcode, name, region, lat_e3, lon_e3 in (
+        ("6003", "Luzern", "LU", 47_049, 8_300),
+        ("6004", "Luzern", "LU", 47_057, 8_305),
+        ("6005", "Luzern", "LU", 47_041, 8_316),
+        ("6006", "Luzern", "LU", 47_056, 8_335),
+        ("6010", "Kriens", "LU", 47_034, 8_278),
+        ("6020", "Emmenbrücke", "LU", 47_076, 8_274),
+        ("6030", "Ebikon", "LU", 47_081, 8_341),
+        ("6045", "Meggen", "LU", 47_046, 8_374),
+        ("6048", "Horw", "LU", 47_017, 8_309),
+        ("6300", "Zug", "ZG", 47_168, 8_517),
+        ("3011", "Bern", "BE", 46_948, 7_447),
+        ("4051", "Basel", "BS", 47_555, 7_587),
+        ("8001", "Zürich", "ZH", 47_372, 8_542),
+    )
+]
+"""Places in and around the shops' area, so that the demo finds them without a network."""
 
 SHOPS = (
     DemoShop(

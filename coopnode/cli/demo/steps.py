@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from coopnode.catalog.places.rpc_schemas import ImportPlaces
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.init import create_node
@@ -19,7 +20,7 @@ from coopnode.cli.commands.inventory_import import import_file
 from coopnode.cli.commands.search import print_listings
 from coopnode.cli.commands.shopping import print_plan
 from coopnode.cli.demo.processes import DemoFailedError, DemoNode
-from coopnode.cli.demo.shops import SHOPS, get_stock_files
+from coopnode.cli.demo.shops import POSTAL_AREAS, SHOPS, get_stock_files
 from coopnode.client import (
     ApiClient,
     CartEstimateRequest,
@@ -122,6 +123,7 @@ class DemoScenario:
         with self._timed_step("inventories imported"):
             for node in self.nodes:
                 node.execute(SetProfile(node.shop.profile))
+                node.execute(ImportPlaces(POSTAL_AREAS))
                 for request in node.shop.shipping:
                     node.execute(request)
                 for method in node.shop.payment_methods:

@@ -132,7 +132,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     email = SettingsPage(admin, "email", (SettingSection.EMAIL,))
     address = SettingsPage(admin, "address", (SettingSection.ADDRESS,))
     backups = SettingsPage(admin, "backups", (SettingSection.BACKUPS,))
-    advanced = SettingsPage(admin, "advanced", (SettingSection.NETWORK, SettingSection.STORAGE, SettingSection.SYSTEM))
+    advanced = SettingsPage(
+        admin, "advanced", (SettingSection.NETWORK, SettingSection.STORAGE, SettingSection.MAPS, SettingSection.SYSTEM)
+    )
 
     async def send_test_email(request: web.Request, _form: Form) -> web.StreamResponse:
         """Send a test message with the saved settings."""

@@ -11,8 +11,8 @@ from typing import TypeVar
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog import geocoding
 from coopnode.catalog.models import SearchLocation, SearchQuery
+from coopnode.catalog.places import geocoding
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import CoverageSchema
 from coopnode.common.errors import InvalidInputError
@@ -32,6 +32,7 @@ from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripP
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.locations import look_up_location
 from coopnode.web.services.shopping import ShoppingService
 
 T = TypeVar("T")
@@ -132,18 +133,8 @@ class ShoppingApi:
         return ShoppingList(text, await self._node.read(shopping_operations.load_preferences))
 
     async def _locate(self, text: str) -> SearchLocation | None:
-        """Parse a location given as coordinates or as the name of a member's town. Returns None for ""."""
-        if not (text := text.strip()):
-            return None
-        coordinates = geocoding.parse_coordinates(text) or await self._read_catalog(
-            lambda reader: geocoding.locate_town(text, reader.list_members())
-        )
-        if coordinates is None:
-            raise InvalidInputError(
-                "No member is located in '{text}'. Enter another town, or coordinates such as 47.05,8.30.",
-                text=text[:60],
-            )
-        return SearchLocation(*coordinates)
+        """Look up a location that the member entered. Returns None for "". Raises NodeError."""
+        return (await look_up_location(self._node, self._cache, text, None)).require_location()
 
     async def _read_catalog(self, read: Callable[[CatalogReader], T]) -> T:
         return await self._node.read(lambda tx: read(CatalogReader(tx, self._node.context, self._cache)))

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import cache
 from importlib import resources
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, urlsplit
 
 import jinja2
 from aiohttp import web
@@ -196,6 +196,8 @@ async def render_page(
             "alerts": get_alerts(tx, node.context, is_public=not is_logged_in),
             "cut_off_since_ms": catalog.version.cut_off_since_ms,
             "images": node.context.config.images,
+            "geocoder_host": urlsplit(node.context.config.geocoder_url).hostname,
+            "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
             "sponsor": membership and sponsors.get_current_sponsor(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
             "can": can,

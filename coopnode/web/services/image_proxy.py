@@ -61,7 +61,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         data = await asyncio.to_thread(get_image_store().get_own_image, request.match_info["hash"])
         if data is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        return _image_response(data, YEAR_S)
+        return create_image_response(data, YEAR_S)
 
     async def get_listing_image(request: web.Request) -> web.Response:
         """Return a listing's image number `n`, counted from 0, in size `small` or `large`."""
@@ -73,7 +73,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         if source is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}, index) else HOUR_S
-        return _image_response(await get_resized(member_id, source, size_px), max_age_s)
+        return create_image_response(await get_resized(member_id, source, size_px), max_age_s)
 
     async def get_storefront_logo(request: web.Request) -> web.Response:
         """Return a storefront's logo."""
@@ -84,7 +84,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         if storefront.logo is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == storefront.logo[:12] else HOUR_S
-        return _image_response(await get_resized(member_id, storefront.logo, THUMBNAIL_SIZE_PX), max_age_s)
+        return create_image_response(await get_resized(member_id, storefront.logo, THUMBNAIL_SIZE_PX), max_age_s)
 
     async def get_guide_image(request: web.Request) -> web.Response:
         """Return an image in a guide, by the name the guide uses for it."""
@@ -96,7 +96,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         )
         if source is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        return _image_response(await get_resized(b"", source, LARGE_SIZE_PX), YEAR_S)
+        return create_image_response(await get_resized(b"", source, LARGE_SIZE_PX), YEAR_S)
 
     async def get_brand_logo(request: web.Request) -> web.Response:
         """Return the logo of a co-op brand."""
@@ -105,7 +105,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         if brand is None or not brand.logo_url or not node.context.config.images:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == brand.logo_version else HOUR_S
-        return _image_response(await get_resized(b"", brand.logo_url, THUMBNAIL_SIZE_PX), max_age_s)
+        return create_image_response(await get_resized(b"", brand.logo_url, THUMBNAIL_SIZE_PX), max_age_s)
 
     async def get_resized(member_id: bytes, source: str, size_px: int) -> bytes:
         """Return a resized image, from the cache if possible. Raises NotFoundError."""
@@ -151,7 +151,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.get("/brands/{name}/logo", get_brand_logo)
 
 
-def _image_response(data: bytes, max_age_s: int) -> web.Response:
+def create_image_response(data: bytes, max_age_s: int) -> web.Response:
+    """Return a WebP image that anyone may cache for `max_age_s` seconds."""
     cache_control = f"public, max-age={max_age_s}" + (", immutable" if max_age_s == YEAR_S else "")
     headers = {"Cache-Control": cache_control, "Content-Security-Policy": "default-src 'none'; sandbox"}
     return web.Response(body=data, content_type=IMAGE_CONTENT_TYPE, headers=headers)

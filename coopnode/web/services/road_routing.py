@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import logging
 
-import aiohttp
 from yarl import URL
 
+from coopnode.node import map_servers
 from coopnode.shopping.planner import distances
 from coopnode.shopping.planner.distances import TravelMatrixError
 from coopnode.shopping.problem_builder import TravelVehicle, TripProblem
 
-ROUTING_TIMEOUT_S = 3.0
 _PROFILES = {TravelVehicle.CAR: "driving", TravelVehicle.BIKE: "cycling", TravelVehicle.FOOT: "walking"}
 log = logging.getLogger(__name__)
 
@@ -25,14 +24,10 @@ async def add_road_distances(task: TripProblem, server: str) -> TripProblem:
     if not task.points:
         return task
     path = distances.build_osrm_table_path(task.points, _PROFILES[task.options.vehicle])
-    timeout = aiohttp.ClientTimeout(total=ROUTING_TIMEOUT_S)
     try:
-        async with (
-            aiohttp.ClientSession(timeout=timeout, cookie_jar=aiohttp.DummyCookieJar()) as client,
-            client.get(URL(server.rstrip("/") + path, encoded=True), allow_redirects=False) as response,
-        ):
-            table = distances.parse_osrm_table(await response.read(), len(task.points))
-    except (aiohttp.ClientError, TimeoutError, TravelMatrixError) as error:
+        body = await map_servers.fetch(URL(server.rstrip("/") + path, encoded=True))
+        table = distances.parse_osrm_table(body, len(task.points))
+    except (map_servers.MapServerError, TravelMatrixError) as error:
         # Log neither request nor response: they contain the buyer's location.
         log.warning("Routing server failed (%s); using estimated distances", type(error).__name__)
         return task

@@ -15,7 +15,6 @@ from aiohttp import web
 from msgspec.structs import replace
 
 from coopnode.accounts.permissions import Permission
-from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search_service import SearchService
@@ -49,10 +48,12 @@ from coopnode.sales.schemas import (
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, render_page
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order, wait_for_payment_links
-from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers, resolve_location
+from coopnode.web.services.locations import LocationLookup, look_up_location
+from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
 from coopnode.web.shop.storefronts import get_storefront_path
 
 CART_COOKIE_MAX_AGE_S = 30 * 86_400
@@ -73,22 +74,25 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
     def get_search_service() -> SearchService:
         return SearchService(node.indexer, node.context)
 
+    async def locate(request: web.Request, cart: ShoppingCart) -> LocationLookup:
+        return await look_up_location(node, catalog_cache, cart.near, get_client_key(request))
+
     async def show_cart(request: web.Request) -> web.Response:
         """Show the cart with its estimated cost."""
         return await render_cart(request, load_cart(request))
 
     async def render_cart(request: web.Request, cart: ShoppingCart, error_message: str = "") -> web.Response:
         via = cart_models.parse_referral(request.query.get("via", ""))
+        location = await locate(request, cart)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            location = resolve_location(catalog, cart.near) if cart.near else None
-            estimate = checkout.estimate_cart(tx, catalog, cart, location)
+            estimate = checkout.estimate_cart(tx, catalog, cart, location.to_location())
             return {
                 "seller_carts": estimate.seller_carts,
                 "delivery": estimate.consolidated_delivery,
                 "totals": estimate.totals,
                 "cart": cart,
-                "is_location_unknown": bool(cart.near) and location is None,
+                "location": location,
                 "alternatives": find_alternatives(tx, catalog, estimate.seller_carts),
                 "countries": _get_seller_countries(catalog, estimate.seller_carts),
                 "accepts_guests": checkout.accepts_guests,
@@ -175,10 +179,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         cart, is_member = load_cart(request), await auth.is_allowed(request, Permission.PURCHASING_WRITE)
         if is_member:  # members cannot buy from themselves, so their own items stay in the cart
             cart = cart.remove_items(item.key for item in cart.items if item.seller == node.context.member_id)
+        location = await locate(request, cart)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            location = resolve_location(catalog, cart.near) if cart.near else None
-            estimate = checkout.estimate_cart(tx, catalog, cart, location)
+            estimate = checkout.estimate_cart(tx, catalog, cart, location.to_location())
             parts = [part for part in estimate.seller_carts if part.total or part.needs_quote]
             city = "" if any(map(str.isdigit, cart.near)) else cart.near
             pickup_route = estimate.consolidated_delivery if cart.consolidate else None
@@ -231,9 +235,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 for index, order in enumerate(_parse_orders(form.get("orders", "")))
             ]
             customer = _parse_customer(form)
-            location = await node.read(
-                lambda tx: _resolve_location(CatalogReader(tx, node.context, catalog_cache), cart.near)
-            )
+            location = (await locate(request, cart)).to_location()
             details = {**build_destination(cart.country, location), "language": get_locale()}
             details["return_url"] = _get_origin(request, node.context.config.public_url) + RETURN_PATH
             await checkout.place_orders(
@@ -421,7 +423,3 @@ def _get_seller_countries(catalog: CatalogReader, parts: Sequence[SellerCartSche
     """Return the countries of the cart's sellers, offered to the buyer as destinations."""
     countries = {catalog.get_member(bytes.fromhex(part.member))["profile"].get("country", "") for part in parts}
     return sorted(countries - {""})
-
-
-def _resolve_location(catalog: CatalogReader, near: str) -> SearchLocation | None:
-    return resolve_location(catalog, near) if near else None

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from coopnode.catalog import geocoding, shipping_terms
+from coopnode.catalog import shipping_terms
 from coopnode.catalog.models import FacetCount, ProductGrouping, SearchLocation, SearchQuery, SearchResults
 from coopnode.catalog.product_api_schemas import OfferFilterRequest
 from coopnode.catalog.queries import CatalogCache, CatalogReader
@@ -20,7 +20,6 @@ from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import parse_member_id
 from coopnode.governance import brands
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
@@ -28,11 +27,13 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.sales.cart import models as cart_models
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
-from coopnode.web.rendering import member_map
+from coopnode.web.middleware.rate_limit import get_client_key
+from coopnode.web.rendering import maps
 from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services import search_forwarding
+from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop.governance import create_view
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
@@ -93,8 +94,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 partial(_build_forwarded_context, params, forwarded),
             )
 
+        location = await look_up_location(node, catalog_cache, params.near, get_client_key(request))
+        near = location.to_location(params.within_m)
+
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            near = resolve_location(catalog, params.near, params.within_m)
             results = get_search_service().search(tx, params.to_query(PRODUCTS_PER_PAGE, near))
 
             def get_name(member: str) -> str:
@@ -107,7 +110,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "active_filters": params.get_active_filters(get_name, results.currency),
                 "filter_groups": params.get_filter_groups(results, get_name),
                 "map": _build_seller_map(catalog, params, results, near),
-                "is_unknown_location": bool(params.near) and near is None,
+                "location": location,
                 "location_text": "" if is_member_id(params.near) else params.near,
                 "distances_km": WITHIN_KM if node.indexer.locations else (),
                 "coverage": catalog.get_coverage(),
@@ -135,9 +138,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
             return await render_page(node, catalog_cache, request, "shop/product.html", build_forwarded)
 
+        location = await look_up_location(node, catalog_cache, request.query.get("near", ""), get_client_key(request))
+
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             product_id = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
-            query = SearchQuery(near=resolve_location(catalog, request.query.get("near", "")))
+            query = SearchQuery(near=location.to_location())
             offers = get_search_service().find_offers(tx, product_id, query) if 0 <= product_id < 2**64 else ()
             listings = _load_listings(catalog, ((offer.member_id, offer.sku) for offer in offers))
             if not listings:
@@ -277,18 +282,6 @@ def format_products(catalog: CatalogReader, results: SearchResults, near: str = 
     return cards
 
 
-def resolve_location(catalog: CatalogReader, text: str, within_m: int | None = None) -> SearchLocation | None:
-    """Resolve a member ID, coordinates or a town name to a location. Returns None if it is unknown."""
-    if is_member_id(text):
-        place = catalog.get_member(parse_member_id(text))["profile"].get("place")
-        coordinates = None if place is None else (place["lat_e7"], place["lon_e7"])
-    else:
-        coordinates = geocoding.parse_coordinates(text) or (
-            geocoding.locate_town(text, catalog.list_members()) if text else None
-        )
-    return None if coordinates is None else SearchLocation(*coordinates, within_m)
-
-
 def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transaction, catalog: CatalogReader) -> Json:
     """Convert another node's search results to the context for the search results template."""
 
@@ -316,7 +309,7 @@ def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transac
 
 def _build_seller_map(
     catalog: CatalogReader, params: SearchParams, results: SearchResults, near: SearchLocation | None
-) -> member_map.MemberMap | None:
+) -> maps.MapLayout | None:
     """Build a map of the sellers in the search results. Each marker links to that seller's results."""
     markers = []
     for seller_count in next((facet.counts for facet in results.facets if facet.name == "seller"), ()):
@@ -324,11 +317,11 @@ def _build_seller_map(
         if place := seller["profile"].get("place"):
             name = f"{seller['name']} ({i18n.format_integer(seller_count.count)})"
             markers.append(
-                member_map.MapMarker(name, params.path(seller=seller_count.value), place["lat_e7"], place["lon_e7"])
+                maps.MapMarker(name, params.path(seller=seller_count.value), place["lat_e7"], place["lon_e7"])
             )
     if markers and near is not None and not is_member_id(params.near):
-        markers.append(member_map.MapMarker(_("You"), "", near.lat_e7, near.lon_e7))
-    return member_map.layout_map(markers)
+        markers.append(maps.MapMarker(_("Your location"), "", near.lat_e7, near.lon_e7))
+    return maps.layout_map(markers)
 
 
 def _load_listings(catalog: CatalogReader, keys: Iterable[tuple[bytes, str]]) -> list[Json]:

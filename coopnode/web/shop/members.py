@@ -17,7 +17,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
-from coopnode.web.rendering import member_map
+from coopnode.web.rendering import maps
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.shop.catalog import get_seller_showcase
 from coopnode.web.shop.storefronts import get_storefront_path
@@ -43,11 +43,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "offset": offset,
                 "limit": MEMBERS_PER_PAGE,
                 "members": members,
-                "map": member_map.layout_map(
+                "map": maps.layout_map(
                     [
-                        member_map.MapMarker(
-                            member["name"], f"/members/{member['member']}", place["lat_e7"], place["lon_e7"]
-                        )
+                        maps.MapMarker(member["name"], f"/members/{member['member']}", place["lat_e7"], place["lon_e7"])
                         for member in members
                         if (place := member["profile"].get("place"))
                     ]

@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-from coopnode.catalog import geocoding
 from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.places import geocoding
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _

@@ -29,12 +29,13 @@ from coopnode.shopping.trip_itinerary import ShoppingTrip
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.api import catalog as catalog_api
-from coopnode.web.rendering import member_map
-from coopnode.web.rendering.member_map import MapMarker
+from coopnode.web.middleware.rate_limit import get_client_key
+from coopnode.web.rendering import maps
+from coopnode.web.rendering.maps import MapMarker
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.locations import LocationLookup, look_up_location
 from coopnode.web.services.shopping import ShoppingService
-from coopnode.web.shop.catalog import resolve_location
 from coopnode.web.shop.shopping import MultiForm, parse_list_form, read_multi_form
 
 PATH = "/list/plan"
@@ -46,7 +47,6 @@ FIELDS = (
 )
 """The trip form's fields, other than criteria."""
 _MAX_LIMITS = {"max_stops": 50, "max_km": 1_000, "max_minutes": 1_440, "budget": 1_000_000}
-START_ANCHOR, END_ANCHOR = "#start", "#end"
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,12 +70,12 @@ class TripForm:
         """The selected optimization goal for the shopping trip."""
         return next((mode for mode in PlanningMode if mode.value == self["mode"]), PlanningMode.BEST)
 
-    def to_trip(self, catalog: CatalogReader, currency: str) -> TripOptions:
-        """Parse the trip, with its budget in `currency`. Raises InvalidInputError for a bad location or number."""
+    def to_trip(self, start: SearchLocation | None, end: SearchLocation | None, currency: str) -> TripOptions:
+        """Parse the trip, with its budget in `currency`. Raises InvalidInputError for a bad time or number."""
         limits = {name: self._parse_limit(name) for name in _MAX_LIMITS}
         return TripOptions(
-            self._parse_location(catalog, "near"),
-            self._parse_location(catalog, "end"),
+            start,
+            end,
             opening_hours.parse_local_time(self["departure"]) if self["departure"] else None,
             next((vehicle for vehicle in TravelVehicle if vehicle.value == self["vehicle"]), TravelVehicle.CAR),
             limits["max_stops"],
@@ -90,13 +90,6 @@ class TripForm:
         values = {**self.fields, "departure": departure}
         return urlencode([*values.items(), *(("criterion", criterion) for criterion in self.criteria)])
 
-    def _parse_location(self, catalog: CatalogReader, name: str) -> SearchLocation | None:
-        text = self[name]
-        location = resolve_location(catalog, text) if text else None
-        if text and location is None:
-            raise InvalidInputError("No member is located in “{place}”. Enter another town or coordinates.", place=text)
-        return location
-
     def _parse_limit(self, name: str) -> int | None:
         text = self[name]
         if not text:
@@ -104,6 +97,14 @@ class TripForm:
         if not (text.isascii() and text.isdigit() and len(text) < 9 and 0 < int(text) <= _MAX_LIMITS[name]):
             raise InvalidInputError("Enter limits as whole numbers, such as 3.")
         return int(text)
+
+
+@dataclass(frozen=True, slots=True)
+class _PlannedTrips:
+    shopping_list: ShoppingList
+    start: LocationLookup
+    options: TripOptions
+    plans: Mapping[PlanningMode, ShoppingTrip]
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> list[web.RouteDef]:
@@ -125,30 +126,25 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
         try:
-            shopping_list, trip, plans = await compute_plans(request, form, trip_form)
+            planned = await compute_plans(request, form, trip_form)
         except NodeError as error:
             return await render_error(request, form, translate_message(error))
-        selected = plans[trip_form.mode]
-        trip_map = member_map.layout_map(_build_markers(selected, trip))
-        stop_anchors = [
-            START_ANCHOR,
-            *(f"#stop{number}" for number in range(len(selected.visits))),
-            START_ANCHOR if trip.end is None else END_ANCHOR,
-        ]
+        selected = planned.plans[trip_form.mode]
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             departure = f"{selected.earliest_departure:%Y-%m-%dT%H:%M}"
             return {
-                "encoded_list": shopping_models.encode_list_link(shopping_list),
+                "encoded_list": shopping_models.encode_list_link(planned.shopping_list),
                 "trip_form": trip_form,
-                "item_count": len(shopping_list.parse_lines()),
+                "item_count": len(planned.shopping_list.parse_lines()),
                 "departure": departure,
                 "query_string": trip_form.to_query_string(departure),
-                "plan_groups": _group_equal_plans(plans, selected),
+                "plan_groups": _group_equal_plans(planned.plans, selected),
                 "selected": selected,
                 "solver_time_s": GUEST_SOLVER_S,
-                "trip_map": trip_map,
-                "route_path": "" if trip_map is None else member_map.build_route_path(trip_map, stop_anchors),
+                "location": planned.start,
+                "trip_map": maps.layout_map(_build_markers(selected, planned.options)),
+                "is_round_trip": planned.options.start is not None and planned.options.end is None,
                 "criteria": parameters.get_criteria(catalog_api.require_coop(node).roster.policy),
                 "note": listing_lookup.get_partial_replica_note(node, catalog),
             }
@@ -170,35 +166,37 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         """Download a shopping trip plan as GPX for navigation apps."""
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
-        _shopping_list, trip, plans = await compute_plans(request, form, trip_form)
+        planned = await compute_plans(request, form, trip_form)
         return _download_response(
-            trip_export.export_gpx(plans[trip_form.mode], trip.start, trip.end), "application/gpx+xml", "shopping.gpx"
+            trip_export.export_gpx(planned.plans[trip_form.mode], planned.options.start, planned.options.end),
+            "application/gpx+xml",
+            "shopping.gpx",
         )
 
     async def download_calendar(request: web.Request) -> web.Response:
         """Download the stops of a planned shopping trip as iCalendar events."""
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
-        _shopping_list, _trip, plans = await compute_plans(request, form, trip_form)
+        planned = await compute_plans(request, form, trip_form)
         return _download_response(
-            trip_export.export_icalendar(plans[trip_form.mode], node.context.env.now_ms()),
+            trip_export.export_icalendar(planned.plans[trip_form.mode], node.context.env.now_ms()),
             "text/calendar",
             "shopping.ics",
         )
 
-    async def compute_plans(
-        request: web.Request, form: MultiForm, trip_form: TripForm
-    ) -> tuple[ShoppingList, TripOptions, Mapping[PlanningMode, ShoppingTrip]]:
+    async def compute_plans(request: web.Request, form: MultiForm, trip_form: TripForm) -> _PlannedTrips:
         shopping_list = parse_list_form(form)
-        trip = await node.read(
-            lambda tx: trip_form.to_trip(CatalogReader(tx, node.context, cache), node.context.config.currency)
-        )
+        start, end = [
+            await look_up_location(node, cache, trip_form[name], get_client_key(request)) for name in ("near", "end")
+        ]
+        trip = trip_form.to_trip(start.require_location(), end.require_location(), node.context.config.currency)
         query = SearchQuery(
             near=trip.start, criteria=trip_form.criteria, excluded_seller=await auth.get_buyer_id(request)
         )
         matches = await shopping.match_list(shopping_list, query, for_member=query.excluded_seller is not None)
-        return (
+        return _PlannedTrips(
             shopping_list,
+            start,
             trip,
             await shopping.plan_trip(matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["optimize"] else 0),
         )
@@ -224,15 +222,13 @@ def _group_equal_plans(plans: Mapping[PlanningMode, ShoppingTrip], selected: Sho
 
 
 def _build_markers(plan: ShoppingTrip, trip: TripOptions) -> list[MapMarker]:
-    """Return the trip's map markers. Each stop links to its section of the page."""
-    markers = []
-    for number, visit in enumerate(plan.visits):
-        if place := visit.seller.place:
-            markers.append(MapMarker(f"{number + 1}", f"#stop{number}", place.lat_e7, place.lon_e7))
-    for place, path, name in ((trip.start, START_ANCHOR, _("Start")), (trip.end, END_ANCHOR, _("Home"))):
-        if place is not None:
-            markers.append(MapMarker(name, path, place.lat_e7, place.lon_e7))
-    return markers
+    """Return the map markers in the order of the trip. Each stop links to its section of the page."""
+    points = [
+        (_("Start"), "", trip.start),
+        *((visit.seller.name, f"#stop{index}", visit.seller.place) for index, visit in enumerate(plan.visits)),
+        (_("End point"), "", trip.end),
+    ]
+    return [MapMarker(name, path, place.lat_e7, place.lon_e7) for name, path, place in points if place and plan.visits]
 
 
 def _download_response(text: str, content_type: str, name: str) -> web.Response:

@@ -86,6 +86,29 @@ def test_shops_are_visited_during_opening_hours(
     assert early.visits[0].arrival.hour == 8, "an early arrival waits for opening time"
 
 
+@pytest.mark.parametrize(
+    ("mill_hours", "wait_min"),
+    [("24/7", 0), ("Mo-Fr 08:00-08:30", 60)],
+    ids=["leave later", "the first shop closes"],
+)
+def test_trip_starts_later_instead_of_waiting(
+    matches: list[LineMatch], get_seller: Callable[..., TripSeller], mill_hours: str, wait_min: int
+) -> None:
+    """The bolt shop opens at 09:30. All shops are at the buyer's door, and a stop takes five minutes."""
+
+    def find(member: str) -> TripSeller:
+        seller = replace(get_seller(member), place=HOME)
+        return replace(seller, opening_hours=mill_hours if seller.name == "The Mill" else "Mo-Fr 09:30-18:00")
+
+    eight = datetime(2027, 3, 15, 8, 0)  # noqa: DTZ001
+    trip = plan_trip(build_problem(matches[1:3], find, departure=eight))
+    assert [visit.seller.name for visit in trip.visits] == ["The Mill", "Bolts and More"]
+    assert (trip.earliest_departure, f"{trip.return_time:%H:%M}") == (eight, "09:35")
+    assert f"{trip.departure:%H:%M}" == f"{trip.visits[0].arrival:%H:%M}" == ("08:25" if wait_min else "09:25")
+    assert [visit.wait_s for visit in trip.visits] == [0, 60 * wait_min]
+    assert trip.duration_s == 60 * (10 + wait_min)
+
+
 def test_trip_starts_when_all_items_are_available(
     matches: list[LineMatch], get_seller: Callable[..., TripSeller]
 ) -> None:

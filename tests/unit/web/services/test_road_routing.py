@@ -11,8 +11,8 @@ import pytest
 from aiohttp import web
 
 from coopnode.client import ApiClient, TripPlanRequest
+from coopnode.node import map_servers
 from coopnode.shopping.schemas import TripPlanSchema
-from coopnode.web.services import road_routing
 from tests.support.network import run_canary
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import RunningNode, running_node
@@ -68,7 +68,7 @@ async def osrm_timeout(_: web.Request) -> web.Response:
 async def test_failing_routing_server_falls_back_to_estimates(
     shop: RunningNode, handler: Handler, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(road_routing, "ROUTING_TIMEOUT_S", 0.2)
+    monkeypatch.setattr(map_servers, "TIMEOUT_S", 0.2)
     plan = await plan_with_server(shop, handler)
     assert plan.stops
     assert plan.distance_m % DISTANCE_M

@@ -11,9 +11,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.web.rendering import member_map as member_map_filters
 from coopnode.web.rendering.filters import get_gross_price_minor
-from coopnode.web.rendering.member_map import MapMarker
 from coopnode.web.shop.search_urls import SearchParams
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
@@ -117,22 +115,3 @@ def test_url_encodes_the_whole_search() -> None:
 )
 def test_offers_are_compared_by_gross_price(tax_fields: dict[str, Any], minor: int) -> None:
     assert get_gross_price_minor({"price": {"minor": 645}, **tax_fields}) == minor
-
-
-def marker(name: str, place: dict[str, int]) -> MapMarker:
-    return MapMarker(name, f"/members/{name}", **place)
-
-
-def test_map_is_north_up_with_separated_labels() -> None:
-    assert (
-        member_map_filters.layout_map([])
-        is member_map_filters.layout_map([marker("a", NORTH), marker("c", NORTH)])
-        is None
-    )
-    member_map = member_map_filters.layout_map([marker("a", SOUTH), marker("b", NORTH), marker("c", NORTH)])
-    assert member_map is not None
-    north, other, south = member_map.spots
-    assert (north.name, other.name, south.name) == ("b", "c", "a")
-    assert north.y < other.y < south.y
-    assert 0 < member_map.bar <= member_map_filters.WIDTH // 4
-    assert member_map.bar_m in (1_000, 2_000, 5_000)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncIterator
 from pathlib import Path
-from unittest.mock import Mock
 from urllib.parse import parse_qsl
 
 import aiohttp
@@ -162,15 +161,22 @@ TRIP = {"text": SHOPPING_LIST, "near": "47.005, 8.305", "departure": "2027-03-12
 async def test_plan_modes_are_compared(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, "/list/plan", **TRIP))
     assert "2 stops" in page.text
-    assert "€14.38 for 2 of 3 items" in page.text, "the more expensive flour is on the route"
+    assert "€14.18 for 2 of 3 items" in page.text, "the products that the list page showed"
+    assert "instead of" not in page.text
+    assert len(checkbox_values(page, "substitutes")) == 1
+    modes = [fields["value"] for tag, fields in page.tags if tag == "button" and fields.get("name") == "mode"]
+    assert modes == ["best", "delivered"], "the four plans with pickups are equal"
     for mode in ("Best overall", "Cheapest", "Delivery only"):
         assert mode in page.text
     assert "not available" in page.text, "no shop delivers"
-    assert {"#stop0", "#stop1", "#start"} <= set(page.attribute_values("a", "href")), "the map links to the stops"
+    assert {"#stop0", "#stop1"} <= set(page.attribute_values("a", "href")), "the map links to the stops"
     assert [href for href in page.attribute_values("a", "href") if href.startswith("geo:47.")]
     assert "printer toner" in page.text
     fewer = parse_page(await post_list(shop, "/list/plan", **TRIP, max_stops="1", mode="cheapest"))
     assert "1 stop, " in fewer.text
+    flexible = parse_page(await post_list(shop, "/list/plan", **TRIP, substitutes="1"))
+    assert "€14.38 for 2 of 3 items" in flexible.text, "the more expensive flour is on the route"
+    assert "instead of Wheat flour" in flexible.text
 
 
 @pytest.mark.skipif(not is_solver_available(), reason="OR-Tools is not installed: pip install 'coopnode[planner]'")
@@ -198,7 +204,7 @@ async def test_missing_solver_is_reported(shop: RunningNode, monkeypatch: pytest
 
 def test_budget_is_in_major_currency_units() -> None:
     form = trips.TripForm({"budget": "5000"}, ())
-    assert [form.to_trip(Mock(), currency).budget_minor for currency in ("EUR", "JPY")] == [500_000, 5_000]
+    assert [form.to_trip(None, None, currency).budget_minor for currency in ("EUR", "JPY")] == [500_000, 5_000]
 
 
 async def test_plan_exports_as_gpx_and_icalendar(shop: RunningNode) -> None:
@@ -222,7 +228,7 @@ async def test_plan_link_reproduces_the_plan(shop: RunningNode) -> None:
 @pytest.mark.parametrize(
     ("field", "expected"),
     [
-        ({"near": "Atlantis"}, "No member is located in “Atlantis”"),
+        ({"near": "Atlantis"}, "We could not find “Atlantis”"),
         ({"departure": "soon"}, "in this form: 2027"),
         ({"max_stops": "few"}, "whole numbers"),
         ({"max_km": "0"}, "whole numbers"),

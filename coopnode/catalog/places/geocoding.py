@@ -1,13 +1,10 @@
-"""Resolve a location from coordinates or from a town name.
-
-No geocoding service is used, so the buyer's location is not disclosed. Towns are located from the addresses and
-coordinates in member profiles. Pure.
-"""
+"""Parsing of coordinates, and locating a town by the addresses in member profiles. Pure."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog.search import tokenizer
@@ -25,6 +22,18 @@ _COORDINATE_PATTERNS = tuple(
 _MAX_TEXT_LENGTH = 200
 _MAX_TOWN_SPAN_E7 = DEGREE_E7 // 3
 """Members farther apart than this are assumed to be in different towns with the same name."""
+
+
+@dataclass(frozen=True, slots=True)
+class FoundPlace:
+    """A location in degrees times 10^7."""
+
+    lat_e7: int
+    lon_e7: int
+    label: str = ""
+    """The place's full name, so that the buyer can tell whether it is the right one."""
+    source: str = ""
+    """The credit that the license of the data requires."""
 
 
 def parse_coordinates(text: str) -> tuple[int, int] | None:
@@ -49,22 +58,23 @@ def locate_town(text: str, members: Iterable[Mapping[str, Any]]) -> tuple[int, i
 
     Returns None if no member matches or the matches are too far apart.
     """
-    query_words = _tokenize(text)
+    query_words = set(split_words(text))
     profiles = (member["profile"] for member in members if "place" in member["profile"])
     points = [
         (profile["place"]["lat_e7"], profile["place"]["lon_e7"])
         for profile in profiles
-        if query_words and query_words <= _tokenize(f"{profile.get('name', '')} {profile.get('address', '')}")
+        if query_words and query_words <= set(split_words(f"{profile.get('name', '')} {profile.get('address', '')}"))
     ]
     if not points or any(max(axis) - min(axis) > _MAX_TOWN_SPAN_E7 for axis in zip(*points, strict=True)):
         return None
     return sum(point[0] for point in points) // len(points), sum(point[1] for point in points) // len(points)
 
 
+def split_words(text: str) -> list[str]:
+    """Return the words of *text* without case and diacritics."""
+    return re.findall(r"\w+", tokenizer.fold_text(text))
+
+
 def _to_e7(sign: str, integer: str, fraction: str, direction: str) -> int:
     """Convert decimal digits to degrees times 10^7 without using floats."""
     return (-1 if sign == "-" else 1) * _SIGNS[direction.upper()] * int(integer + fraction[:7].ljust(7, "0"))
-
-
-def _tokenize(text: str) -> set[str]:
-    return set(re.findall(r"\w+", tokenizer.fold_text(text)))

@@ -1,0 +1,1 @@
+"""Finding towns and postal codes."""

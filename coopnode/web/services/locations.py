@@ -1,0 +1,87 @@
+"""Turning what a buyer typed into a location."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.places import gazetteer, geocoding
+from coopnode.catalog.places.geocoding import FoundPlace
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
+from coopnode.core.rpc import parse_member_id
+from coopnode.node.map_servers import MapServerError, build_search_url
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.shop.search_urls import is_member_id
+
+MAX_TEXT_LENGTH = 100
+_UNAVAILABLE = Message("The place search is unavailable right now. Try again in a minute, or use your location.")
+
+
+@dataclass(frozen=True, slots=True)
+class LocationLookup:
+    """The result of looking up a buyer's location. Both fields are None if nothing was entered."""
+
+    place: FoundPlace | None = None
+    error: NodeError | None = None
+
+    def to_location(self, within_m: int | None = None) -> SearchLocation | None:
+        """Return the location, or None if there is none."""
+        return None if self.place is None else SearchLocation(self.place.lat_e7, self.place.lon_e7, within_m)
+
+    def require_location(self) -> SearchLocation | None:
+        """Return the location, or None if nothing was entered. Raises NodeError if the lookup failed."""
+        if self.error is not None:
+            raise self.error
+        return self.to_location()
+
+
+async def look_up_location(node: NodeRuntime, cache: CatalogCache, text: str, client: str | None) -> LocationLookup:
+    """Look up coordinates, a member ID, a town, a postal code or an address.
+
+    Names are searched in the imported places, then on the geocoding server, and last in the members' addresses.
+    `client` is the caller's rate limit key.
+    """
+    text = text.strip()[:MAX_TEXT_LENGTH]
+    if not text:
+        return LocationLookup()
+    if point := geocoding.parse_coordinates(text):
+        return LocationLookup(FoundPlace(*point))
+
+    def search_locally(tx: Transaction) -> tuple[FoundPlace | None, tuple[int, int] | None]:
+        catalog = CatalogReader(tx, node.context, cache)
+        if is_member_id(text):
+            point = _get_point(catalog, parse_member_id(text))
+            return point and FoundPlace(*point), None
+        home = _get_home(catalog, node.context.member_id)
+        return gazetteer.find_place(tx, text, home), home
+
+    place, home = await node.read(search_locally)
+    error: NodeError = InvalidInputError(
+        "We could not find “{place}”. Check the spelling, or try a postal code or a nearby town.", place=text
+    )
+    if place is None and (server_url := node.context.config.geocoder_url) and not is_member_id(text):
+        try:
+            place = await node.geocoder.search(build_search_url(server_url, text, home), client)
+        except MapServerError:
+            error = NodeError(_UNAVAILABLE, status=503, code="geocoder_unavailable")
+    if place is None:
+        members = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_members())
+        point = geocoding.locate_town(text, members)
+        place = point and FoundPlace(*point)
+    return LocationLookup(place, error if place is None else None)
+
+
+def _get_point(catalog: CatalogReader, member_id: bytes) -> tuple[int, int] | None:
+    place = catalog.get_member(member_id)["profile"].get("place")
+    return None if place is None else (place["lat_e7"], place["lon_e7"])
+
+
+def _get_home(catalog: CatalogReader, own_id: bytes) -> tuple[int, int] | None:
+    """Return the location of this node's member, or else of another."""
+    if point := _get_point(catalog, own_id):
+        return point
+    points = (_get_point(catalog, bytes.fromhex(member["member"])) for member in catalog.list_members(100))
+    return next(filter(None, points), None)
