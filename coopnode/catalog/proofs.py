@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import partial
 
+from coopnode.catalog.visibility import CatalogVisibility
 from coopnode.protocol.catalog import head, proof, records, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.proved_records import ProvedRecord
@@ -24,10 +25,11 @@ _HEADROOM_BYTES = 64 * KIB
 
 
 class RecordProver:
-    """Builds records with proofs from one database snapshot."""
+    """Builds records with proofs from one database snapshot, for what *visibility* shows."""
 
-    def __init__(self, tx: Transaction) -> None:
+    def __init__(self, tx: Transaction, visibility: CatalogVisibility) -> None:
         self._tx = tx
+        self._visibility = visibility
         self._streams: dict[bytes, tuple[StreamState, SignedHead] | None] = {}
         self._entries: dict[tuple[int, str, str], bytes] = {}
         self._summaries: dict[tuple[int, str, str], SubtreeSummary] = {}
@@ -35,7 +37,7 @@ class RecordProver:
     def prove_listing(self, member_id: bytes, sku: str) -> list[ProvedRecord] | None:
         """Return inclusion or exclusion proofs for a listing and its stock at the default location.
 
-        Returns None if this node does not replicate the member's listings and stock.
+        Returns None if this node does not replicate the member's listings and stock, or does not show the listing.
         """
         state = self._get_stream_state(member_id)
         if state is None:
@@ -47,12 +49,14 @@ class RecordProver:
             return None
         if not stream_state.remote_summaries.keys().isdisjoint((LISTING, STOCK)):
             return None
+        if not self._visibility.shows_stored(self._tx, member_id, sku):
+            return None
         return [self._prove_record(stream_state, head, collection, key) for collection, key in record_keys]
 
     def prove_profile(self, member_id: bytes) -> ProvedRecord | None:
-        """Return a member's profile with its proof, or None if it is not replicated here."""
+        """Return a member's profile with its proof, or None if it is not replicated or not shown here."""
         state = self._get_stream_state(member_id)
-        if state is None or PROFILE in state[0].remote_summaries:
+        if state is None or PROFILE in state[0].remote_summaries or not self._visibility.shows_member(member_id):
             return None
         return self._prove_record(*state, PROFILE, PROFILE_KEY)
 

@@ -1,8 +1,8 @@
 """Read-only catalog queries: members, and listings with price, stock and age (time since the last update).
 
-Results are JSON-ready dicts. Search hits that are no longer in the database are omitted. Sellers' records are
-untrusted: only allow-listed fields are returned, and stock timestamps are capped at the time the seller signed its
-catalog.
+Results are JSON-ready dicts. Whatever this site does not show (see `visibility`) is omitted, as are search hits that
+are no longer in the database. Sellers' records are untrusted: only allow-listed fields are returned, and stock
+timestamps are capped at the time the seller signed its catalog.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from typing import Any, TypeVar
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.search.index import ListingHits
 from coopnode.catalog.unit_prices import format_listing_price
+from coopnode.catalog.visibility import load_visibility
+from coopnode.common.errors import NotFoundError
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -79,9 +81,10 @@ class StoreVersion:
     block_slot: int
     cut_off_since_ms: int | None
     """Since when the node has received no updates from other members, or None if it is not cut off."""
+    visibility_tag: str
 
     def __str__(self) -> str:
-        return f"{self.change_seq}.{self.item_seq}.{self.block_slot}.{self.cut_off_since_ms or 0}"
+        return f"{self.change_seq}.{self.item_seq}.{self.block_slot}.{self.cut_off_since_ms or 0}.{self.visibility_tag}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,8 +148,10 @@ class CatalogReader:
         self._now_ms = context.env.now_ms()
         membership = context.membership
         block_slot = -1 if membership is None else membership.roster.slot
+        change_seq = tx.catalogs.get_last_change_seq()
+        self.visibility = load_visibility(tx, context, change_seq)
         self.version = StoreVersion(
-            tx.catalogs.get_last_change_seq(), tx.gossip_items.get_last_seq(), block_slot, get_cut_off_since_ms(tx)
+            change_seq, tx.gossip_items.get_last_seq(), block_slot, get_cut_off_since_ms(tx), self.visibility.tag
         )
         self._cache = (cache or CatalogCache()).get_state(self.version)
 
@@ -179,7 +184,7 @@ class CatalogReader:
         }
 
     def get_listing(self, member_id: bytes, sku: str) -> Json | None:
-        """Return a listing with its stock, or None if it is missing or invalid."""
+        """Return a listing with its stock, or None if it is missing, invalid or hidden."""
         cache_key = (member_id, sku)
         listing = self._cache.listings.get(cache_key)
         if listing is None:
@@ -217,22 +222,24 @@ class CatalogReader:
         overlapping = (
             prefix for prefix in prefixes if prefix.startswith(hash_prefix) or hash_prefix.startswith(prefix)
         )
-        keys = (
-            key for prefix in overlapping for key, _ in self._tx.catalogs.get_records_by_prefix(stream, LISTING, prefix)
+        rows = (
+            row for prefix in overlapping for row in self._tx.catalogs.get_records_by_prefix(stream, LISTING, prefix)
         )
         return [
             sku
-            for key in keys
-            if sha256(key).hexdigest().startswith(hash_prefix) and (sku := parse_sku(key)) is not None
+            for key, value in rows
+            if sha256(key).hexdigest().startswith(hash_prefix)
+            and (sku := parse_sku(key)) is not None
+            and self.visibility.shows_encoded(member_id, sku, value)
         ]
 
     def decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> Json | None:
-        """Build a listing from encoded records, such as those from another node, or return None if it is invalid.
+        """Build a listing from encoded records, such as another node's, or return None if it is invalid or hidden.
 
         The caller must have verified the records against *head*, the seller's signed catalog root.
         """
         listing_record = _decode_record(LISTING, records.make_listing_key(sku), listing)
-        if listing_record is None:
+        if listing_record is None or not self.visibility.shows_listing(head.stream.member_id, sku, listing_record):
             return None
         stock_record = None if stock is None else _decode_record(STOCK, records.make_stock_key(sku), stock)
         return self._add_ages(self._format_listing(head, sku, listing_record, stock_record))
@@ -241,22 +248,43 @@ class CatalogReader:
         stock = [entry | {"age_s": self._compute_age_s(entry["updated_at_ms"])} for entry in listing["stock"]]
         return listing | {"stock": stock, "age_s": self._compute_age_s(listing["as_of_ms"])}
 
-    def list_members(self, limit: int | None = None, offset: int = 0) -> list[Json]:
-        """Return members sorted by name, with the replication status of their catalogs."""
+    def list_member_ids(self, *, include_hidden: bool = False) -> list[bytes]:
+        """Return the sorted IDs of the current members that this site shows."""
         membership = self._context.membership
-        if membership is None:
-            return []
-        member_ids = sorted(
-            membership.roster.current, key=lambda member_id: (self.get_member_name(member_id).casefold(), member_id)
-        )
-        return [
-            self.get_member(member_id) for member_id in member_ids[offset : None if limit is None else offset + limit]
-        ]
+        member_ids = () if membership is None else membership.roster.current
+        return [member_id for member_id in member_ids if include_hidden or self.visibility.shows_member(member_id)]
 
-    def get_member(self, member_id: bytes) -> Json:
-        """Return a member's name, profile, replication status and catalog age."""
+    def list_members(self, limit: int | None = None, offset: int = 0, *, include_hidden: bool = False) -> list[Json]:
+        """Return members sorted by name, as `get_member` does. *include_hidden* is for the operator only."""
+        member_ids = self.list_member_ids(include_hidden=include_hidden)
+        member_ids.sort(key=lambda member_id: (self.get_member_name(member_id).casefold(), member_id))
+        page = member_ids[offset : None if limit is None else offset + limit]
+        return [self.get_member(member_id, include_hidden=include_hidden) for member_id in page]
+
+    def get_member(self, member_id: bytes, *, include_hidden: bool = False) -> Json:
+        """Return a member's name, profile, replication status and catalog age.
+
+        A member that this site does not show has no profile and no listings, except with *include_hidden*.
+        """
         summary = self._get_member_summary(member_id)
-        return summary.data | {"age_s": None if summary.as_of_ms is None else self._compute_age_s(summary.as_of_ms)}
+        member = summary.data | {"age_s": None if summary.as_of_ms is None else self._compute_age_s(summary.as_of_ms)}
+        if include_hidden:
+            return member
+        if not self.visibility.shows_member(member_id):
+            return member | {"profile": {}, "listings": 0}
+        for sku in self.visibility.list_hidden_skus(member_id):
+            member["listings"] -= (
+                self._get_record(StreamId(member_id, STREAM_PUBLIC), LISTING, sku.encode()) is not None
+            )
+        return member
+
+    def require_shown_member(self, member_id: bytes) -> None:
+        """Raise NotFoundError unless a member has a page here. Former members keep one, with only their name."""
+        roster = self._context.require_membership().roster
+        if member_id not in roster.members:
+            raise NotFoundError("Member not found in this co-op.")
+        if roster.is_member(member_id) and not self.visibility.shows_member(member_id):
+            raise NotFoundError("This seller is not available on this site.")
 
     def get_member_name(self, member_id: bytes) -> str:
         """Return a member's name, or a prefix of its ID if the name is unknown."""
@@ -343,9 +371,14 @@ class CatalogReader:
     def _get_head(self, member_id: bytes) -> SignedHead | None:
         """Return the signed head (version and root hash) of a member's stored catalog.
 
-        Returns None if there is none or the member may not sell.
+        Returns None if there is none or the member may not sell here.
         """
-        if self._context.membership is None or not self._context.membership.roster.can_sell(member_id):
+        membership = self._context.membership
+        if (
+            membership is None
+            or not membership.roster.is_member(member_id)
+            or not self.visibility.shows_member(member_id)
+        ):
             return None
         stream_state = self._get_stream_state(member_id)
         return None if stream_state is None or stream_state.head is None else _parse_head(stream_state.head)
@@ -364,7 +397,7 @@ class CatalogReader:
             return None
         stream = StreamId(member_id, STREAM_PUBLIC)
         listing = None if head is None else self._get_record(stream, LISTING, key)
-        if head is None or listing is None:
+        if head is None or listing is None or not self.visibility.shows_listing(member_id, sku, listing):
             return None
         return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
 

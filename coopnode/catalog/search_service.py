@@ -19,9 +19,11 @@ from typing import Any
 from coopnode.catalog import product_grouping, product_identity, unit_prices
 from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults
 from coopnode.catalog.search import tokenizer
+from coopnode.catalog.search.index import ListingHits
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.seller_ranking_factors import SellerSignalsCache
+from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -91,6 +93,10 @@ class SearchService:
             *(offer for other_id in equivalent_ids for offer in index.find_offers(other_id, query, ranking_context)),
         )
 
+    def load_visibility(self, tx: Transaction) -> CatalogVisibility:
+        """Return what this site shows, to which all results are limited."""
+        return load_visibility(tx, self._context)
+
     def _build_ranking_context(self, tx: Transaction, query: SearchQuery) -> RankingContext:
         membership = self._context.membership
         ranking_context = self._seller_signals.build_ranking_context(
@@ -100,17 +106,27 @@ class SearchService:
             query.near,
             self._context.env.now_ms(),
         )
-        hidden = (
-            ranking_context.hidden
-            if query.excluded_seller is None
-            else ranking_context.hidden | {query.excluded_seller.hex()}
-        )
+        exclusions = _build_exclusions(tx, self._context)
+        excluded = () if query.excluded_seller is None else (query.excluded_seller.hex(),)
         return replace(
             ranking_context,
-            hidden=hidden,
+            hidden=exclusions.hidden.union(excluded),
+            hidden_listings=exclusions.hidden_listings,
             is_in_stock=self._indexer.stock.is_in_stock,
             get_listing=partial(_get_listing, tx),
         )
+
+
+def search_listings(
+    tx: Transaction, context: NodeContext, indexer: SearchIndexer, text: str, limit: int, offset: int
+) -> ListingHits:
+    """Return the shown listings that match *text*, not grouped by product. Raises CorruptIndexError."""
+    return indexer.index.search(text, limit, offset, _build_exclusions(tx, context))
+
+
+def _build_exclusions(tx: Transaction, context: NodeContext) -> RankingContext:
+    visibility = load_visibility(tx, context)
+    return RankingContext(hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings)
 
 
 def _get_fingerprints(tx: Transaction, offer: OfferHit) -> product_identity.Fingerprints:

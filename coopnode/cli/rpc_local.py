@@ -18,6 +18,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.catalog.search_service import search_listings
 from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
@@ -113,7 +114,9 @@ class LocalRpcClient:
         indexer = SearchIndexer(self._context.data_dir.index, self._context.database)
         try:
             indexer.catch_up_sync()
-            hits = indexer.search(request.text, request.limit, request.offset)
+            hits = self._context.database.read(
+                search_listings, self._context, indexer, request.text, request.limit, request.offset
+            )
         finally:
             indexer.index.close()
 

@@ -11,6 +11,7 @@ from itertools import islice
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import TestimonialMetricSchema, TestimonialSchema
+from coopnode.catalog.visibility import load_visibility
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -54,9 +55,15 @@ def parse_testimonial_record(
     return signed_testimonial if signed_testimonial.key == key else None
 
 
+def _is_shown(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
+    return context.require_membership().roster.is_member(member_id) and load_visibility(tx, context).shows_member(
+        member_id
+    )
+
+
 def find_testimonial(tx: Transaction, context: NodeContext, member_id: bytes, key: bytes) -> SignedTestimonial | None:
     """Return one of a member's published testimonials, or None."""
-    if not context.require_membership().roster.can_sell(member_id):
+    if not _is_shown(tx, context, member_id):
         return None
     return parse_testimonial_record(
         context, member_id, key, tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), TESTIMONIAL, key)
@@ -65,7 +72,7 @@ def find_testimonial(tx: Transaction, context: NodeContext, member_id: bytes, ke
 
 def list_published_testimonials(tx: Transaction, context: NodeContext, member_id: bytes) -> list[SignedTestimonial]:
     """Return a member's published testimonials, newest first. Empty if the member may not sell."""
-    if not context.require_membership().roster.can_sell(member_id):
+    if not _is_shown(tx, context, member_id):
         return []
     rows = islice(tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), TESTIMONIAL), MAX_TESTIMONIALS)
     verified = [

@@ -45,7 +45,8 @@ class BlockChange:
 
     kind: str
     """One of founded, succession, reconvened, opened, counted, enacted, ended, policy, rule, joined, member, fault,
-    returned, office, tellers, attested, recusal, trustees, or the kind of a procedural statement such as amendment.
+    returned, office, tellers, attested, recusal, trustees, hold, or the kind of a procedural statement such as
+    amendment.
     """
     phrase: Phrase
     poll: PollState | None = None
@@ -73,6 +74,7 @@ def summarize_block(
         *_iter_office_changes(before, after),
         *_iter_attestations(before, after),
         *_iter_opened_polls(before, after),
+        *_iter_holds(before, after),
     )
 
 
@@ -98,6 +100,17 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
             yield BlockChange("opened", opened, poll)
             if interest := history.describe_interest(poll):
                 yield BlockChange("recusal", interest, poll)
+
+
+def _iter_holds(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for poll_id, hold in after.holds.items():
+        if poll_id not in before.holds and (poll := after.polls.get(poll_id)) is not None:
+            text = make_phrase(
+                "{title} applies at once. It lapses on {time:datetime} unless the vote confirms it.",
+                title=_quote_title(poll),
+                time=hold.until_ms,
+            )
+            yield BlockChange("hold", text, poll)
 
 
 def _iter_procedure(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:

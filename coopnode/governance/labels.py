@@ -87,6 +87,7 @@ def get_parameter_label(name: str) -> str:
         "wait_ms": _("the waiting period before new members can vote"),
         "poll_extension_ms": _("the extra voting time after a last-minute change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
+        "hold_ms": _("how long a steward's hold lasts unless a vote confirms it"),
         "max_proxies": _("the number of proxies that one member can hold"),
         "recuse_payee": _("the recusal of a payee from the vote on their payment"),
         "recuse_subject": _("the recusal of a member from the vote on their suspension, expulsion or recall"),
@@ -263,6 +264,19 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "suspend":
             return make_phrase(
                 "suspends {member} for {duration}", member=member, duration=format_duration(fields["for_ms"])
+            )
+        case "hold" if "sku" in fields:
+            return make_phrase(
+                "keeps the listing {sku} of {member} off every site for {duration}",
+                sku=quote_text(fields["sku"]),
+                member=member,
+                duration=format_duration(fields["for_ms"]),
+            )
+        case "hold":
+            return make_phrase(
+                "keeps all listings of {member} off every site for {duration}",
+                member=member,
+                duration=format_duration(fields["for_ms"]),
             )
         case "expel":
             return make_phrase("expels {member}", member=member)

@@ -16,7 +16,7 @@ from coopnode.common.i18n import Message
 from coopnode.governance import labels, parsing
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
-from coopnode.protocol.governance import effects, member_effects, parameters
+from coopnode.protocol.governance import effects, holds, member_effects, parameters
 from coopnode.protocol.governance.charter import RULE_BOUNDS, SECOND_MS
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS, PolicyValue
 from coopnode.protocol.governance.polls import PollState
@@ -61,6 +61,8 @@ def check_effect(state: CoopState, effect: Mapping[str, Any]) -> None:
             _check_duration(Message("Term"), term_ms, SECOND_MS, effects.MAX_TERM_MS)
         case {"kind": "suspend", "for_ms": duration_ms}:
             _check_duration(Message("Duration"), duration_ms, SECOND_MS, member_effects.MAX_SUSPENSION_MS)
+        case {"kind": "hold", "for_ms": duration_ms}:
+            _check_duration(Message("Duration"), duration_ms, SECOND_MS, holds.MAX_HOLD_MS)
 
 
 def check_options(method: str, options: Sequence[str]) -> None:

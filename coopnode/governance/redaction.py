@@ -67,6 +67,7 @@ def get_neutral_title(effect_kind: str) -> str:
         "reinstate": _("Reinstatement of a member"),
         "rekey": _("Replacement of a member's key"),
         "suspend": _("Suspension of a member"),
+        "hold": _("Hold on a member's listings"),
         "expel": _("Expulsion of a member"),
         "appeal": _("Appeal against an expulsion"),
     }

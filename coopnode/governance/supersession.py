@@ -13,7 +13,7 @@ from itertools import islice
 from typing import Literal, NamedTuple
 
 from coopnode.governance.schemas import DecisionState
-from coopnode.protocol.governance import statements
+from coopnode.protocol.governance import holds, statements
 from coopnode.protocol.governance.effects import TELLERS_OFFICE
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState
@@ -22,9 +22,9 @@ from coopnode.protocol.governance.state import CoopState
 class DecisionSubject(NamedTuple):
     """Something that a decision can settle."""
 
-    kind: Literal["policy", "rule", "seat", "membership", "suspension", "key"]
+    kind: Literal["policy", "rule", "seat", "membership", "suspension", "hold", "key"]
     name: str = ""
-    """The policy parameter, decision class or office."""
+    """The policy parameter, decision class or office, or the poll ID of a hold in hex."""
     member_id: bytes = b""
 
 
@@ -113,6 +113,10 @@ def _list_claims(poll: PollState, before: CoopState, after: CoopState) -> list[D
             subjects, can_expire = [DecisionSubject("membership", member_id=applicant_id)], True
         case "reinstate" if before.members[member_id].suspended_until_ms:
             subjects, can_expire = [DecisionSubject("suspension", member_id=member_id)], False
+        case "reinstate" if holds.list_member_holds(replace(before, time_ms=after.time_ms), member_id):
+            return []
+        case "hold":
+            subjects, can_expire = [DecisionSubject("hold", poll.poll_id.hex(), member_id)], True
         case "reinstate" | "expel":
             subjects, can_expire = [DecisionSubject("membership", member_id=member_id)], effect["kind"] == "reinstate"
         case "suspend":
@@ -142,7 +146,9 @@ def _outlasts(claim: DecisionClaim, poll: PollState, after: CoopState) -> bool:
 
 
 def _is_held(subject: DecisionSubject, state: CoopState) -> bool:
-    """Return whether the member still has the seat, suspension or membership."""
+    """Return whether the member still has the seat, hold, suspension or membership."""
+    if subject.kind == "hold":
+        return bytes.fromhex(subject.name) in holds.list_member_holds(state, subject.member_id)
     if subject.kind == "suspension":
         return bool(state.members[subject.member_id].suspended_until_ms)
     if subject.kind == "seat" and subject.name == TELLERS_OFFICE:

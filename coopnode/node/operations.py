@@ -40,7 +40,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
     """Return the node's status as read from the database. A running node adds `runtime` and live reports."""
     membership = context.membership
     catalog = CatalogReader(tx, context)
-    members = msgspec.convert(catalog.list_members(), list[MemberSchema])
+    members = msgspec.convert(catalog.list_members(include_hidden=True), list[MemberSchema])
     head = context.publisher.get_own_head(tx)
     entry = None if membership is None else membership.roster.members.get(context.member_id)
     polls = [] if membership is None else GovernanceView(tx, context, catalog).list_awaiting_ballot()

@@ -60,8 +60,7 @@ def derive_rfq_key(title: str) -> bytes:
 
 def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[PublishedRfq]:
     """Return all members' open requests for quotation, newest first."""
-    membership = context.membership
-    ids = () if membership is None else sorted(membership.roster.current)
+    ids = catalog.list_member_ids()
     rfqs = [rfq for member_id in ids for rfq in iter_member_rfqs(tx, catalog, member_id, context.env.now_ms())]
     return sorted(rfqs, key=lambda rfq: (-rfq.updated_at_ms, rfq.member, rfq.key))
 

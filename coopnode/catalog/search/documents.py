@@ -17,6 +17,7 @@ from msgspec import Meta
 from coopnode.catalog import product_identity, unit_prices
 from coopnode.catalog.search import tokenizer
 from coopnode.common.units import BaseUnit
+from coopnode.protocol.catalog.moderation import compute_fingerprints
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
 TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
@@ -121,6 +122,8 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
         f"s{tokenizer.append_title_length(subject, tokenizer.count_title_words(title))} "
         f"x{tokenizer.normalize_sku_key(key)}"
     )
+    for fingerprint in compute_fingerprints(listing.title, listing.gtin):
+        terms += " " + fingerprint_term(fingerprint)
     label, text, category = "", listing.text, ""
     if listing.gtin:
         terms += " x" + tokenizer.normalize_gtin(listing.gtin)
@@ -176,6 +179,11 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
             unit_price,
         )
     ).decode()
+
+
+def fingerprint_term(fingerprint: bytes) -> str:
+    """Return the filter term for a moderation fingerprint."""
+    return "#" + fingerprint.hex()
 
 
 def hash_listing(member_id: bytes, key: bytes) -> int:

@@ -160,7 +160,8 @@ class SearchExecutor:
             grouping=ProductGrouping.SIMILAR,
         )
         allowed = self._get_allowed_sellers("")
-        cache_key = normalized, text_key, self._ranking_context.hidden, None if allowed is None else frozenset(allowed)
+        hidden = self._ranking_context.hidden, self._ranking_context.hidden_listings
+        cache_key = normalized, text_key, hidden, None if allowed is None else frozenset(allowed)
         return self._builder.counter.count_matches(
             cache_key, self.build_query(text_query), facets=facets, max_matches=self.compiled.bounds.max_matches
         )
@@ -257,7 +258,13 @@ class SearchExecutor:
         clauses.append((Occur.Must, self._builder.match_all() if text_query is None else text_query))
         if hidden:
             clauses.append((Occur.MustNot, self._builder.match_sellers(hidden)))
+        if self._ranking_context.hidden_listings:
+            clauses.append((Occur.MustNot, self._hidden_listings_query))
         return clauses
+
+    @cached_property
+    def _hidden_listings_query(self) -> Query:
+        return self._builder.match_listings(self._ranking_context.hidden_listings)
 
     def _partition_by_seller_score(
         self, text_query: Query, match_counts: MatchCounts, skipped_max_score: int | None = None

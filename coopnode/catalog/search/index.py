@@ -30,7 +30,7 @@ from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "3"
+INDEX_FORMAT = "4"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000
@@ -175,16 +175,18 @@ class SearchIndex:
         if self._writable:
             self._writer.wait_merging_threads()
 
-    def search(self, text: str, limit: int = 20, offset: int = 0) -> ListingHits:
+    def search(
+        self, text: str, limit: int = 20, offset: int = 0, exclusions: RankingContext | None = None
+    ) -> ListingHits:
         """Return the listings that match *text*, not grouped by product. An empty text matches everything.
 
-        Any string is valid. Raises CorruptIndexError if the index files are unreadable.
+        Any string is valid. *exclusions* names what is hidden. Raises CorruptIndexError.
         """
         first, last = max(offset, 0), min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
 
         def run_search(builder: SearchQueryBuilder) -> ListingHits:
             total, top = SearchExecutor(
-                builder, SearchQuery(text, grouping=ProductGrouping.NONE, facets=False), RankingContext()
+                builder, SearchQuery(text, grouping=ProductGrouping.NONE, facets=False), exclusions or RankingContext()
             ).find_top_hits(last)
             keys = [
                 (row, bytes(builder.searcher.doc(top.addresses[row.address_index])[KEY][0]))

@@ -24,6 +24,7 @@ from coopnode.catalog.search.ranking import SCORE_SCALE, RankingWeights
 from coopnode.catalog.search.score_bounds import MatchBounds
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.common.units import BaseUnit
+from coopnode.protocol.catalog.moderation import ModerationTarget
 
 _BRAND_FIELD_NAMES = frozenset({"brand", "marke", "marque"})
 _TERM_SET_THRESHOLD = 64
@@ -368,6 +369,23 @@ class SearchQueryBuilder:
     def match_sellers(self, member_ids: Iterable[str]) -> Query:
         """Return a query for all offers of the sellers with these hex member IDs."""
         return self._match_any(SELLER, list(member_ids))
+
+    def match_listings(self, targets: Iterable[ModerationTarget]) -> Query:
+        """Return a query for the listings that moderation targets name, and their sellers' copies of them."""
+        clauses: list[Clause] = []
+        terms: dict[str, list[str]] = {}
+        for member_id, sku, fingerprints in targets:
+            key_query = Query.term_query(self.schema, documents.KEY, member_id + sku.encode(), "basic")
+            clauses.append((Occur.Should, key_query))
+            for fingerprint in fingerprints:
+                terms.setdefault(member_id.hex(), []).append(documents.fingerprint_term(fingerprint))
+        for seller, seller_terms in terms.items():
+            copies = [
+                (Occur.Must, self.match_sellers([seller])),
+                (Occur.Must, self._match_any(FILTER_TERMS, seller_terms)),
+            ]
+            clauses.append((Occur.Should, Query.boolean_query(copies)))
+        return Query.boolean_query(clauses)
 
     def _match_filter_term(self, filter_term: str) -> Query:
         return self._match_any(FILTER_TERMS, [filter_term])

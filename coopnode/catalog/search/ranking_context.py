@@ -12,6 +12,7 @@ from typing import Any
 
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking import RankingWeights
+from coopnode.protocol.catalog.moderation import ModerationTarget
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +35,8 @@ class RankingContext:
     sellers_by_score: Mapping[int, Sequence[str]] | None = None
     """Sellers grouped by their score bonus for attested criteria and catalog freshness, if precomputed."""
     hidden: frozenset[str] = frozenset()
-    """Sellers that are currently not allowed to sell."""
+    """Sellers that this site does not show."""
+    hidden_listings: frozenset[ModerationTarget] = frozenset()
     is_in_stock: Callable[[int], bool] = bool
     """Returns whether a listing is in stock, given its listing hash."""
     get_listing: Callable[[bytes, str], Mapping[str, Any] | None] = lambda *_: None

@@ -35,7 +35,6 @@ class _SignalsSnapshot:
     loaded_at_ms: int
     block_id: bytes
     sellers: dict[bytes, SellerSignals]
-    hidden: frozenset[str]
     by_hex: dict[str, SellerSignals]
     sellers_by_score: Mapping[int, Sequence[str]]
 
@@ -76,7 +75,6 @@ class SellerSignalsCache:
             seed=ranking.derive_daily_seed(state.block_id, now_ms // _DAY_MS),
             sellers=sellers,
             sellers_by_score=snapshot.sellers_by_score,
-            hidden=snapshot.hidden,
         )
 
 
@@ -112,8 +110,7 @@ def _load_signals(tx: Transaction, state: CoopState, now_ms: int) -> _SignalsSna
         )
         for member_id in state.current
     }
-    hidden = frozenset(member_id.hex() for member_id in state.members if not state.can_sell(member_id))
     by_hex = {member_id.hex(): signals for member_id, signals in sellers.items()}
     features = {seller: (len(signals.criteria), signals.age_ms, None, 0) for seller, signals in by_hex.items()}
     sellers_by_score = group_sellers_by_score(ranking.get_weights(state.policy), features)
-    return _SignalsSnapshot(now_ms, state.block_id, sellers, hidden, by_hex, sellers_by_score)
+    return _SignalsSnapshot(now_ms, state.block_id, sellers, by_hex, sellers_by_score)

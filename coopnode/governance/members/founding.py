@@ -146,7 +146,7 @@ def get_coop(tx: Transaction, context: NodeContext, request: GetCoop) -> CoopVie
         block=membership.roster.slot,
         state_hash=membership.roster.state_hash.hex(),
         policy=dict(membership.roster.policy),
-        members=msgspec.convert(CatalogReader(tx, context).list_members(), list[MemberSchema]),
+        members=msgspec.convert(CatalogReader(tx, context).list_members(include_hidden=True), list[MemberSchema]),
     )
 
 

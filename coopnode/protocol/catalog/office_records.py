@@ -23,7 +23,7 @@ EDITOR = "editor"
 BRAND, BRAND_LICENSE = "brand", "brand-license"
 """Collections of the co-op's brands and of the licenses to use them."""
 STEWARD = "steward"
-"""The elected office whose holders publish the co-op's brands and their licenses."""
+"""The elected office whose holders publish the co-op's brands and their licenses, and can place interim holds."""
 PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, BRAND_LICENSE})
 """Collections that every node shows publicly."""
 OfficeTerm = tuple[int, int]

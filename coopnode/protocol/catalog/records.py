@@ -42,9 +42,9 @@ from coopnode.protocol.limits import (
 
 LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
 RFQ, SECTION, TESTIMONIAL = "rfq", "section", "testimonial"
-GROUP_BUY = "group-buy"
+GROUP_BUY, HIDDEN = "group-buy", "hidden"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
-    {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY}
+    {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY, HIDDEN}
 )
 """Collections that only members may see, stored in a separate catalog (stream 1)."""
 PROFILE_KEY = b"self"

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import charter, member_effects, parameters
+from coopnode.protocol.governance import charter, holds, member_effects, parameters
 from coopnode.protocol.governance.blocks import validate_policy_value
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
@@ -238,6 +238,13 @@ EFFECTS: dict[str, EffectDefinition] = {
     ),
     "suspend": EffectDefinition(
         member_effects.SUSPEND_FIELDS, charter.SUSPENSION, member_effects.enact_suspend, member_effects.check_suspend
+    ),
+    "hold": EffectDefinition(
+        holds.HOLD_FIELDS,
+        charter.SUSPENSION,
+        holds.enact_hold,
+        holds.check_hold,
+        optional_fields=holds.OPTIONAL_HOLD_FIELDS,
     ),
     "expel": EffectDefinition(
         {"member": _MEMBER}, charter.EXPULSION, member_effects.enact_expel, member_effects.check_expel

@@ -14,6 +14,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import holds
 from coopnode.protocol.governance.admission import admit_member, verify_application
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -102,22 +103,28 @@ def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
 
 
 def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
-    """Require that the person to reinstate is a suspended, non-voting or former member.
+    """Require that the person to reinstate is suspended, on hold, or a non-voting or former member.
 
     Raises ProtocolError (bad_action) otherwise, or if their expulsion is pending.
     """
     entry = state.members.get(effect["member"])
-    if entry is None or (entry.status in (ACTIVE, NEWCOMER, DORMANT) and not entry.suspended_until_ms):
+    if entry is None or (
+        entry.status in (ACTIVE, NEWCOMER, DORMANT)
+        and not entry.suspended_until_ms
+        and not holds.list_member_holds(state, entry.member_id)
+    ):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not need to be reinstated")
     if entry.member_id in get_pending_expulsions(state):
         raise ProtocolError(RejectionReason.BAD_ACTION, "a passed expulsion can only be lifted by an appeal")
 
 
 def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
-    """End a suspension or, if there is none, readmit a non-voting or former member as a newcomer."""
+    """Do the first that applies: end a suspension, lift the member's holds, or readmit them as a newcomer."""
     entry = state.members[effect["member"]]
     if entry.suspended_until_ms:
         return state.with_member(replace(entry, suspended_until_ms=0))
+    if poll_ids := holds.list_member_holds(state, entry.member_id):
+        return state.with_holds_lifted(poll_ids)
     return state.with_member(
         replace(
             entry,

@@ -133,6 +133,9 @@ PARAMETERS: dict[str, PolicyParameter] = {
         "whether a member is excluded from the vote on their own suspension, expulsion or recall",
         choices=("yes", "no"),
     ),
+    "hold_ms": PolicyParameter(
+        10 * DAY_MS, "how long a steward's hold lasts unless a vote confirms it (0 for no such holds)", 0, 30 * DAY_MS
+    ),
     "max_proxies": PolicyParameter(2, "number of proxies that one member can hold (0 for no proxy voting)", 0, 10),
     "attesters": PolicyParameter(0, "how many members must confirm that an applicant meets each criterion", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),

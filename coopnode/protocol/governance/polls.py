@@ -23,7 +23,7 @@ from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion
 from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 
-_TWO_VOTE_EFFECTS = frozenset({"suspend", "expel", "recall", "spend"})
+_TWO_VOTE_EFFECTS = frozenset({"suspend", "hold", "expel", "recall", "spend"})
 """No member can remove another or spend money on a single vote. This does not depend on who is recused, because the
 subject may be dormant and the proposer may conceal the payee."""
 

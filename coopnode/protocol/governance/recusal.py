@@ -10,7 +10,7 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 
 MIN_VOTERS_AFTER_RECUSAL = 2
-_SUBJECT_EFFECTS = frozenset({"suspend", "expel", "recall"})
+_SUBJECT_EFFECTS = frozenset({"suspend", "hold", "expel", "recall"})
 """Candidates vote in elections, and members must be able to vote against the replacement of their key. The subject of
 an appeal or a reinstatement has no vote in any case."""
 

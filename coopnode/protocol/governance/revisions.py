@@ -92,6 +92,8 @@ def get_voting_period(fields: Mapping[str, Any], rule: VotingRule, earliest_ms: 
 
     Requested dates give way to the rule: a proposal recorded late still gets its full notice and minimum voting period.
     """
+    if fields["effect"]["kind"] == "hold":  # A steward must not be able to put off the vote that could lift it.
+        return earliest_ms, earliest_ms + rule.window_ms
     # An open appeal delays an expulsion, so the appellant cannot postpone it.
     requested_ms = 0 if fields["effect"]["kind"] == "appeal" else fields.get("opens_ms", 0)
     opens_ms = max(earliest_ms, min(requested_ms, earliest_ms + RULE_BOUNDS["notice_ms"][1]))

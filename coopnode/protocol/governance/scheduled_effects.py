@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import takewhile
 
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, member_effects, parameters, proxies
+from coopnode.protocol.governance import effects, holds, member_effects, parameters, proxies
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretStep
 from coopnode.protocol.governance.state import ACTIVE, CoopState
@@ -21,7 +21,7 @@ def begin_block(state: CoopState) -> CoopState:
     for poll in state.polls.values():
         if 0 < _get_lapse_ms(poll, state) <= state.time_ms:
             state = state.with_outcome(poll, PollResult.NO_QUORUM)
-    return apply_due_effects(_remove_expired_attestations(state))
+    return apply_due_effects(holds.remove_expired_holds(_remove_expired_attestations(state)))
 
 
 def apply_due_effects(state: CoopState) -> CoopState:

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from coopnode.protocol.catalog import incremental_trie, trie
 from coopnode.protocol.catalog.incremental_trie import IncrementalTrie
+from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -134,6 +135,16 @@ class AttestationEntry:
     until_ms: int
 
 
+@dataclass(frozen=True, slots=True)
+class HoldEntry:
+    """A hold on a member's catalog or listing. It is in force before `until_ms`."""
+
+    target: ModerationTarget
+    until_ms: int
+    is_confirmed: bool
+    """Whether a vote has passed it. Otherwise it rests on a steward's decision alone."""
+
+
 class ProxyEntry(NamedTuple):
     """A member's latest `proxy` statement. It is kept after a revocation, so that older ones cannot be replayed."""
 
@@ -231,6 +242,8 @@ class CoopState:
     """By giver ID."""
     resignations: Mapping[tuple[bytes, str], tuple[int, ...]] = field(default_factory=dict)
     """(member ID, office) -> the times at which the member resigned from it."""
+    holds: Mapping[bytes, HoldEntry] = field(default_factory=dict)
+    """By poll ID. An unconfirmed hold is kept after its end, for the cooldown."""
     absence_salt: bytes = field(default=b"", compare=False)
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     proxy_salt: bytes = field(default=b"", compare=False)
@@ -238,7 +251,7 @@ class CoopState:
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
-        default=StateHashCache(({},) * 9, incremental_trie.EMPTY_TRIE), compare=False, repr=False
+        default=StateHashCache(({},) * 10, incremental_trie.EMPTY_TRIE), compare=False, repr=False
     )
     """Hashes of this state or an ancestor, so that unchanged entries are not hashed again."""
 
@@ -364,12 +377,25 @@ class CoopState:
         return replace(self, polls={**self.polls, poll.poll_id: poll})
 
     def with_outcome(self, poll: PollState, result: PollResult) -> CoopState:
-        """Return the state with the poll closed and its last count recorded as the outcome."""
+        """Return the state with the poll closed and its last count recorded as the outcome.
+
+        Unless the poll has passed, this lifts its interim hold.
+        """
         count, amendment = poll.last_count or InterimResult(False, False, (), 0), poll.revisions.amendment
         summary = (count.voters, len(poll.voters), count.chosen, None if amendment is None else amendment.statement_id)
         outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
         polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}
-        return replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
+        closed = replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
+        return closed if result is PollResult.PASSED else closed.with_holds_lifted([poll.poll_id])
+
+    def with_holds_lifted(self, poll_ids: Iterable[bytes]) -> CoopState:
+        """Return the state in which the holds of these polls, if there are any, end no later than now."""
+        lifted = {
+            poll_id: replace(hold, until_ms=min(hold.until_ms, self.time_ms))
+            for poll_id in poll_ids
+            if (hold := self.holds.get(poll_id)) is not None
+        }
+        return replace(self, holds={**self.holds, **lifted}) if lifted else self
 
     def get_leader(self, slot: int) -> bytes:
         """Return the teller who proposes the block in consensus round `slot`."""
@@ -430,6 +456,10 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
     ),
     "invitation_uses": lambda invitation, uses: (b"invitation/" + invitation, encode(uses)),
     "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
+    "holds": lambda poll_id, hold: (
+        b"hold/" + poll_id,
+        encode([*hold.target[:2], list(hold.target.fingerprints), hold.until_ms, hold.is_confirmed]),
+    ),
 }
 """State attribute -> function that encodes one of its items as a (key, value) entry."""
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from coopnode.protocol.catalog import trie
+from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -26,6 +27,7 @@ from coopnode.protocol.governance.state import (
     PROXIES_KEY,
     AttestationEntry,
     CoopState,
+    HoldEntry,
     MemberEntry,
     MemberRoster,
     PolicyEntry,
@@ -43,6 +45,7 @@ ENTRY_KINDS = (
     "attested",
     "invitation",
     "resigned",
+    "hold",
 )
 
 
@@ -117,6 +120,10 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
         },
         invitation_uses=by_kind["invitation"],
         proxies={giver_id: ProxyEntry(*entry) for giver_id, *entry in proxy_rows},
+        holds={
+            poll_id: HoldEntry(ModerationTarget(member_id, sku, tuple(fingerprints)), until_ms, is_confirmed)
+            for poll_id, (member_id, sku, fingerprints, until_ms, is_confirmed) in by_kind["hold"].items()
+        },
         resignations={
             (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
             for key, value in by_kind["resigned"].items()

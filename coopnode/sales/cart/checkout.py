@@ -27,7 +27,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
-from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
@@ -103,10 +103,8 @@ def check_out(
             status=503,
             code="no_orders",
         )
-    roster = context.require_membership().roster
     for draft in drafts:
-        if not roster.can_sell(draft.seller):
-            raise NotFoundError("This shop does not exist or is not currently selling.")
+        require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
         request_fields = (
             {**destination, "stops": [list(stop) for stop in draft.stops]} if draft.stops else dict(destination)
         )

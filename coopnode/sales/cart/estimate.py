@@ -172,13 +172,13 @@ def _estimate_seller(
     buyer: DiscountBuyer | None,
 ) -> Iterable[SellerEstimate]:
     seller = seller_terms.member_id
-    can_sell = context.require_membership().roster.can_sell(seller)
+    can_sell = context.require_membership().roster.is_member(seller) and seller_terms.visibility.shows_member(seller)
     listings = {item.sku: seller_terms.get_listing(item.sku) if can_sell else None for item in items}
     # An order has one currency. Items without a price go with the first.
     currencies = list(
         dict.fromkeys(listing["currency"] for listing in listings.values() if listing and "price_minor" in listing)
     )
-    shipping_terms = seller_terms.list_shipping_methods()
+    shipping_terms = seller_terms.list_shipping_methods() if can_sell else ()
     for currency in currencies or [""]:
         currency_items = [item for item in items if _get_currency(listings[item.sku], currencies) == currency]
         requested = [[item.sku, item.quantity] for item in currency_items if listings[item.sku] is not None]

@@ -5,12 +5,14 @@ Quotes and cart estimates both use this, so they agree whenever both nodes have 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any
 
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.shipping_terms import ShippingTerms
+from coopnode.catalog.visibility import CatalogVisibility, load_visibility
+from coopnode.common.errors import NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import discounts, records
@@ -38,11 +40,17 @@ class SellerTerms:
         self._operators: dict[bytes, StorefrontOperator] = {}
 
     def get_listing(self, sku: str) -> dict[str, Any] | None:
-        """Return a listing record, or None."""
+        """Return a listing record, or None if it does not exist or this site does not show it."""
         try:
-            return self._read_record(LISTING, records.make_listing_key(sku))
+            listing = self._read_record(LISTING, records.make_listing_key(sku))
         except ProtocolError:  # not a valid SKU
             return None
+        return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
+
+    @cached_property
+    def visibility(self) -> CatalogVisibility:
+        """What this site shows."""
+        return load_visibility(self._tx, self._context)
 
     def get_stock(self, sku: str) -> dict[str, Any]:
         """Return the stock record for the default location, or {}."""
@@ -77,7 +85,9 @@ class SellerTerms:
         """Return a storefront's commission rate for a listing, or None if it has no license."""
         if operator_id == self.member_id:
             return 0
-        if not self._context.require_membership().roster.can_sell(operator_id):
+        if not self._context.require_membership().roster.is_member(operator_id) or not self.visibility.shows_member(
+            operator_id
+        ):
             return None
         return commissions.get_commission_bp(self._licenses, self._get_operator(operator_id), sku, listing, self.now_ms)
 
@@ -135,6 +145,15 @@ class SellerTerms:
         else:
             value = self._tx.catalogs.get(StreamId(self.member_id, STREAM_PUBLIC), collection, key)
         return None if value is None else _parse_record(collection, key, value)
+
+
+def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, skus: Iterable[str]) -> None:
+    """Raise NotFoundError if a seller may not sell here, or one of the listings is hidden or on hold."""
+    visibility = load_visibility(tx, context)
+    if not context.require_membership().roster.is_member(seller_id) or not visibility.shows_member(seller_id):
+        raise NotFoundError("This shop does not exist or is not currently selling.")
+    if not all(visibility.shows_stored(tx, seller_id, sku) for sku in skus):
+        raise NotFoundError("This product is no longer available.")
 
 
 def _parse_record(collection: str, key: bytes, value: bytes) -> dict[str, Any] | None:

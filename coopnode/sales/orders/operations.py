@@ -25,6 +25,7 @@ from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.group_buys import participation
 from coopnode.sales.invoices import archive, issuing
 from coopnode.sales.invoices.rpc_schemas import BillingDetails
@@ -175,8 +176,7 @@ def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> tuple
         [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current],
         "coopnode coop roster",
     )
-    if not roster.can_sell(seller_id):
-        raise NotFoundError("This member does not exist or is not currently selling.")
+    require_orderable(tx, context, seller_id, (sku for sku, _quantity in request.items))
     context.require_member()
     mailbox, limit = MessageBox(tx, context), request.price_limit
     customer = msgspec.to_builtins(request.customer) or {}

@@ -16,6 +16,7 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
+from coopnode.catalog.visibility import load_visibility
 from coopnode.core.context import NodeContext
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
 from coopnode.protocol.decimals import decode_decimal
@@ -126,7 +127,10 @@ def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: Catal
 
 def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) -> list[PickupRouteTerms]:
     return (
-        pickup_routes.load_route_terms(tx, member_id) if context.require_membership().roster.can_sell(member_id) else []
+        pickup_routes.load_route_terms(tx, member_id)
+        if context.require_membership().roster.is_member(member_id)
+        and load_visibility(tx, context).shows_member(member_id)
+        else []
     )
 
 

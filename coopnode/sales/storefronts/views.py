@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
@@ -58,13 +59,15 @@ def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key:
         if 0 < len(encoded_key) <= MAX_KEY_BYTES
         else None
     )
-    if record is None or not context.require_membership().roster.can_sell(member_id):
+    if record is None or not load_visibility(tx, context).shows_member(member_id):
         raise NotFoundError("Shop not found.")
     return _to_schema(member_id, encoded_key, record)
 
 
 def list_storefronts(tx: Transaction, context: NodeContext, member_id: bytes) -> tuple[StorefrontSchema, ...]:
-    """Return a member's storefronts."""
+    """Return a member's storefronts, or none if this site does not show the member."""
+    if not load_visibility(tx, context).shows_member(member_id):
+        return ()
     return tuple(
         _to_schema(member_id, key, record) for key, record in _load_records(tx, context, member_id, STOREFRONT)
     )
@@ -117,7 +120,11 @@ def resolve_sections(
             hidden_items=hidden_items,
         )
 
-    return list(map(resolve, load_sections(tx, context, curator, storefront.key)))
+    def is_shown(section: StorefrontSection) -> bool:
+        related = section.record.get("related_listing")
+        return related is None or catalog.visibility.shows_stored(tx, *related)
+
+    return list(map(resolve, filter(is_shown, load_sections(tx, context, curator, storefront.key))))
 
 
 def _to_schema(member_id: bytes, key: bytes, record: Mapping[str, Any]) -> StorefrontSchema:

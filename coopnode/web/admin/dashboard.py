@@ -52,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         period_starts = await lists.get_period_starts(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            shop = catalog.get_member(node.context.member_id)
+            shop = catalog.get_member(node.context.member_id, include_hidden=True)
             rooms = room_operations.list_rooms(tx, node.context, ListRooms()).rooms
             return {
                 "shop": shop,

@@ -48,7 +48,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 **asdict(result),
                 "form": {name: values.get(name, "") for name in FIELDS},
-                "other_members": [member for member in catalog.list_members() if member["member"] != own_member],
+                "other_members": [
+                    member for member in catalog.list_members(include_hidden=True) if member["member"] != own_member
+                ],
                 "criteria": parameters.get_criteria(node.context.require_membership().roster.policy),
                 "error_message": error_message,
             }

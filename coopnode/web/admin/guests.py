@@ -35,7 +35,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "form": {name: form.get(name, str(value)) for name, value in asdict(settings.limits).items()},
                 "guest_email": form.get("email", ""),
                 "blocked": settings.blocked,
-                "members": catalog.list_members(),
+                "members": catalog.list_members(include_hidden=True),
                 "error_message": error_message,
             }
 

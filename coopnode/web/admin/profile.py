@@ -36,7 +36,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            member = catalog.get_member(admin.node.context.member_id)
+            member = catalog.get_member(admin.node.context.member_id, include_hidden=True)
             values = _to_form_values(member["profile"], member["name"]) if form is None else dict(form)
             return {
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},

@@ -59,7 +59,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     if row.member == member_hex
                 ],
                 "kinds": [kind.value for kind in JournalEntryKind],
-                "members": catalog.list_members() if report.is_treasurer else [],
+                "members": catalog.list_members(include_hidden=True) if report.is_treasurer else [],
                 "form": _read_entry_form({"currency": node.context.config.currency, **form}),
                 "own_cost": own_cost,
                 "own_cost_amount": format_amount(own_cost.minor, own_cost.currency) if own_cost else "",

@@ -15,7 +15,7 @@ from msgspec import structs
 import coopnode
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import (
     MAX_LIMIT,
     MAX_OFFSET,
@@ -63,7 +63,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         if forwarded is not None:
             return uncached_response(request, forwarded)
         return await respond(
-            request, lambda _, catalog: listing_lookup.search_local(node, catalog, *search_args), cacheable=True
+            request, lambda tx, catalog: listing_lookup.search_local(node, tx, catalog, *search_args), cacheable=True
         )
 
     async def get_listing(request: web.Request) -> web.Response:
@@ -123,7 +123,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             return {
                 "coop": membership.roster.name,
                 "coop_id": membership.coop_id.hex(),
-                "total": len(membership.roster.members),
+                "total": len(catalog.list_member_ids()),
                 "limit": paging.limit,
                 "offset": paging.offset,
                 "members": catalog.list_members(paging.limit, paging.offset),
@@ -135,10 +135,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def get_member(request: web.Request) -> web.Response:
         """Return one member."""
         member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
-        if member_id not in membership.roster.members:
-            raise NotFoundError("Member not found in this co-op.")
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            catalog.require_shown_member(member_id)
             published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
             return {
                 **catalog.get_member(member_id),

@@ -10,7 +10,7 @@ import asyncio
 import logging
 import zlib
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from hashlib import sha256
 
@@ -20,6 +20,7 @@ from aiohttp import hdrs, web
 from coopnode.catalog.change_feed import CatalogChangeEvent, CatalogChangeKind
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ChangeStreamRequest, ListingExportRequest
+from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
@@ -135,15 +136,22 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
                 return response
             with abort_on_error(request):
                 await response.write(f"id: {_format_event_id(node, seq)}\nretry: {RETRY_AFTER_S * 1000}\n\n".encode())
+                shown = await node.read(load_visibility, node.context)
                 while not node.recent_changes.is_closed:
                     changes = node.recent_changes.get_changes_after(seq)
+                    previous, (shown, hidden) = shown, await node.read(_find_hidden_changes, node, changes or ())
+                    for member_id in sorted({target.member_id for target in shown.targets ^ previous.targets}):
+                        await response.write(
+                            _encode_event({"kind": CatalogChangeKind.CATALOG, "member": member_id.hex()})
+                        )
                     if changes is None:
                         seq = node.recent_changes.last_number
                         await response.write(_encode_event({"kind": "missed"}, _format_event_id(node, seq)))
                     for change in changes or ():
-                        await response.write(await _encode_change(node, change))
+                        if change.number not in hidden:
+                            await response.write(await _encode_change(node, change))
                         seq = change.number
-                    if not changes:
+                    if seq == node.recent_changes.last_number and not changes:
                         await node.recent_changes.wait(HEARTBEAT_INTERVAL_S)
                         await response.write(b":\n\n")
         return response
@@ -181,6 +189,18 @@ def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
     run_id, _, seq = event_id.rpartition(".")
     is_current_run = run_id == node.recent_changes.run_id and seq.isascii() and seq.isdigit() and len(seq) < 16
     return int(seq) if is_current_run else -1
+
+
+def _find_hidden_changes(
+    tx: Transaction, node: NodeRuntime, changes: Iterable[CatalogChangeEvent]
+) -> tuple[CatalogVisibility, set[int]]:
+    """Return what this site shows, and the numbers of the changes to listings that it does not."""
+    visibility = load_visibility(tx, node.context)
+    return visibility, {
+        change.number
+        for change in changes
+        if change.sku and not visibility.shows_stored(tx, change.member_id, change.sku)
+    }
 
 
 async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:

@@ -15,6 +15,7 @@ from hashlib import sha256
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import (
     LARGE_SIZE_PX,
@@ -24,11 +25,14 @@ from coopnode.common.image_processing import (
     get_image_version,
     resize_image,
 )
+from coopnode.core import own_records
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import brands, guide_pages
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import ImageFetcher
+from coopnode.protocol.catalog.records import LISTING
 from coopnode.sales.storefronts import views as storefront_views
+from coopnode.storage import Transaction
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.api import catalog
 
@@ -59,9 +63,18 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     async def get_original(request: web.Request) -> web.Response:
         """Return one of this member's images by SHA-256. Used by other nodes."""
         data = await asyncio.to_thread(get_image_store().get_own_image, request.match_info["hash"])
-        if data is None:
+        if data is None or await node.read(is_on_hold, bytes.fromhex(request.match_info["hash"])):
             raise NotFoundError(NOT_FOUND_MESSAGE)
         return create_image_response(data, YEAR_S)
+
+    def is_on_hold(tx: Transaction, digest: bytes) -> bool:
+        """Return whether this member is not shown, or the encoded record of a held listing contains the hash."""
+        context = node.context
+        visibility = load_visibility(tx, context)
+        return not visibility.shows_member(context.member_id) or any(
+            digest in (own_records.get_own_record(tx, context, LISTING, sku.encode()) or b"")
+            for sku in visibility.list_hidden_skus(context.member_id)
+        )
 
     async def get_listing_image(request: web.Request) -> web.Response:
         """Return a listing's image number `n`, counted from 0, in size `small` or `large`."""

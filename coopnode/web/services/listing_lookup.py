@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import search_listings
+from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json
@@ -85,12 +87,12 @@ async def search_with_proofs(
     if allow_forwarding and await is_partial_replica(node, cache):
         forwarded = await node.forwarder.search(text, limit, offset)
         if forwarded is not None:
-            return proved_records.encode_proved_records(forwarded.total, _get_forwarded_rows(forwarded))
+            return proved_records.encode_proved_records(forwarded.total, await _get_forwarded_rows(node, forwarded))
 
     def build(tx: Transaction) -> bytes:
-        results = node.indexer.search(text, limit, offset)
+        results = search_listings(tx, node.context, node.indexer, text, limit, offset)
         return proved_records.encode_proved_records(
-            results.total, RecordProver(tx).prove_listings((hit.member_id, hit.sku) for hit in results.hits)
+            results.total, _create_prover(tx, node).prove_listings((hit.member_id, hit.sku) for hit in results.hits)
         )
 
     return await node.read(build)
@@ -113,7 +115,7 @@ async def get_offer_rows(
     They are fetched from another node if they are not stored here. Raises NotFoundError.
     """
     rows = await _get_proved_rows(node, cache, member_id, sku, allow_forwarding=allow_forwarding)
-    profile = await node.read(lambda tx: RecordProver(tx).prove_profile(member_id))
+    profile = await node.read(lambda tx: _create_prover(tx, node).prove_profile(member_id))
     return rows if profile is None else [*rows, profile]
 
 
@@ -124,16 +126,25 @@ async def _get_proved_rows(
         forwarded = await node.forwarder.fetch_listing(member_id, sku)
         if forwarded is None:
             raise _unreachable_error(node)
-        return _get_forwarded_rows(forwarded)
-    rows = await node.read(lambda tx: RecordProver(tx).prove_listing(member_id, sku))
-    if rows is None:
+        rows: list[ProvedRecord] | None = await _get_forwarded_rows(node, forwarded)
+    else:
+        rows = await node.read(lambda tx: _create_prover(tx, node).prove_listing(member_id, sku))
+    if not rows:
         raise NotFoundError("This site has no data to verify whether the seller offers this product.")
     return rows
 
 
-def search_local(node: NodeRuntime, catalog: CatalogReader, text: str, limit: int, offset: int) -> Json:
+def _create_prover(tx: Transaction, node: NodeRuntime) -> RecordProver:
+    return RecordProver(tx, load_visibility(tx, node.context))
+
+
+def search_local(
+    node: NodeRuntime, tx: Transaction, catalog: CatalogReader, text: str, limit: int, offset: int
+) -> Json:
     """Search the locally stored listings."""
-    results = catalog.build_search_page(node.indexer.search(text, limit, offset), limit, offset)
+    results = catalog.build_search_page(
+        search_listings(tx, node.context, node.indexer, text, limit, offset), limit, offset
+    )
     return {**results, "upstream": None, "note": get_partial_replica_note(node, catalog)}
 
 
@@ -147,7 +158,7 @@ def get_partial_replica_note(node: NodeRuntime, catalog: CatalogReader) -> str:
 def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Json:
     """Return a locally stored listing. Raises NotFoundError, or NodeError if it may exist on another node."""
     listing = catalog.get_listing(member_id, sku)
-    if catalog.is_remote(member_id):
+    if catalog.is_remote(member_id) and catalog.visibility.shows_listing(member_id, sku, None):
         if listing is None:
             raise NodeError(
                 "This seller's catalog is not stored on this site. {advice}",
@@ -166,7 +177,7 @@ def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Jso
 
 
 async def _is_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str) -> bool:
-    """Return whether the listing could exist but is not stored on this node."""
+    """Return whether the listing could exist and be shown, but is not stored on this node."""
     membership = node.context.membership
     if (
         node.context.scope.replica is ReplicaMode.FULL
@@ -178,7 +189,12 @@ async def _is_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: 
         records.make_listing_key(sku)
     except ProtocolError:
         return False
-    return await node.read(lambda tx: CatalogReader(tx, node.context, cache).is_remote(member_id))
+
+    def read(tx: Transaction) -> bool:
+        catalog = CatalogReader(tx, node.context, cache)
+        return catalog.is_remote(member_id) and catalog.visibility.shows_listing(member_id, sku, None)
+
+    return await node.read(read)
 
 
 def _unreachable_error(node: NodeRuntime) -> NodeError:
@@ -244,5 +260,11 @@ def describe_origin(node: NodeRuntime, catalog: CatalogReader, forwarded: Forwar
     }
 
 
-def _get_forwarded_rows(forwarded: ForwardedResult) -> list[ProvedRecord]:
-    return [row for result in forwarded.listings for row in (result.listing, result.stock)]
+async def _get_forwarded_rows(node: NodeRuntime, forwarded: ForwardedResult) -> list[ProvedRecord]:
+    visibility = await node.read(load_visibility, node.context)
+    return [
+        row
+        for result in forwarded.listings
+        if visibility.shows_encoded(result.listing.head.stream.member_id, result.sku, result.listing.value)
+        for row in (result.listing, result.stock)
+    ]

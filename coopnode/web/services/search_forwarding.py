@@ -55,7 +55,9 @@ def build_products_bundle(tx: Transaction, search_service: SearchService, query:
         keys_by_product.append(
             list(dict.fromkeys((offer.member_id, offer.sku) for offer in (product.offer, *others)))[:max_offers]
         )
-    rows = RecordProver(tx).prove_listings(key for keys in keys_by_product for key in keys)
+    rows = RecordProver(tx, search_service.load_visibility(tx)).prove_listings(
+        key for keys in keys_by_product for key in keys
+    )
     pairs = {
         (row.head.stream.member_id, row.key.decode()): (row, stock)
         for row, stock in zip(rows[::2], rows[1::2], strict=True)
@@ -75,7 +77,10 @@ def build_offers_bundle(tx: Transaction, search_service: SearchService, product_
     if not offers:
         raise NotFoundError(NO_OFFERS_MESSAGE)
     return proved_records.encode_proved_records(
-        len(offers), RecordProver(tx).prove_listings((offer.member_id, offer.sku) for offer in offers)
+        len(offers),
+        RecordProver(tx, search_service.load_visibility(tx)).prove_listings(
+            (offer.member_id, offer.sku) for offer in offers
+        ),
     )
 
 

@@ -61,7 +61,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             new_members = [
                 member
                 for member in views.list_members(catalog_api.MAX_ROWS, 0).members
-                if member.invited_by is not None
+                if member.invited_by is not None and catalog.visibility.shows_member(bytes.fromhex(member.member))
             ]
             return {
                 "total": featured.total,

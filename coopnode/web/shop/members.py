@@ -9,7 +9,6 @@ from aiohttp import web
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
-from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.goal_rooms import testimonials
@@ -39,7 +38,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         def build(_: Transaction, catalog: CatalogReader) -> Json:
             members = catalog.list_members(MEMBERS_PER_PAGE, offset)
             return {
-                "total": catalog.get_coverage()["members"],
+                "total": len(catalog.list_member_ids()),
                 "offset": offset,
                 "limit": MEMBERS_PER_PAGE,
                 "members": members,
@@ -59,11 +58,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         """Show one member."""
         member_id = parse_member_id(request.match_info["member"])
         membership = node.context.membership
-        if membership is not None and member_id not in membership.roster.members:
-            raise NotFoundError("Member not found in this co-op.")
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             assert membership is not None, "pages are not built without a co-op"
+            catalog.require_shown_member(member_id)
             published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
             return {
                 "member": catalog.get_member(member_id),

@@ -58,12 +58,13 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
     async def get_pages_sitemap(_: web.Request) -> web.Response:
         """Return the sitemap of the co-op's pages and member profiles."""
-        ids = [member_id.hex() for member_id in sorted(require_coop(node).roster.current)]
+        require_coop(node)
+        ids = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_member_ids())
         return _xml_response(
             "urlset",
             [
                 _format_url_entry(get_site_url(node) + path)
-                for path in (*STATIC_PAGES, *(f"/members/{member_hex}" for member_hex in ids))
+                for path in (*STATIC_PAGES, *(f"/members/{member_id.hex()}" for member_id in ids))
             ],
         )
 

@@ -260,6 +260,9 @@ def execute_block(
         is_stuck = secret.get("step") == "keys" and len(parent.tellers()) < 3
         if is_stuck and secret["deadline"] + state.get_number("decryption_ms") <= time_ms:
             state.close_poll(poll_id, "no_quorum")
+    for poll_id, (*_, until, is_confirmed) in list(state.holds.items()):
+        if time_ms >= (until if is_confirmed else until + 3 * state.get_number("hold_ms")):
+            del state.holds[poll_id]
     apply_due_effects(state)
     for action in actions:
         apply_action(state, action)

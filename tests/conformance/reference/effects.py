@@ -9,6 +9,7 @@ from tests.conformance.reference.encoding import (
     Validator,
     array_of,
     binary,
+    boolean,
     check_fields,
     integer,
     one_of,
@@ -47,10 +48,15 @@ EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
     ),
     "admit": ({"application": SIGNED}, "admission", MOTION),
     "suspend": ({"member": MEMBER, "for_ms": integer(1, 180 * DAY)}, "suspension", MOTION),
+    "hold": ({"member": MEMBER, "for_ms": integer(1, 366 * DAY), "interim": boolean}, "suspension", MOTION),
     "expel": ({"member": MEMBER}, "expulsion", MOTION),
     "appeal": ({"poll": KEY}, "appeal", MOTION),
     "reinstate": ({"member": MEMBER}, "admission", MOTION),
     "rekey": ({"member": MEMBER, "statement": SIGNED}, "admission", MOTION),
+}
+OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
+    "spend": {"payee": MEMBER},
+    "hold": {"sku": text_field(1, 64), "fingerprints": array_of(1, 2, binary(8))},
 }
 
 
@@ -82,7 +88,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
     kind = effect["kind"]
     require(kind in EFFECTS, "unknown_effect")
     fields, decision, methods = EFFECTS[kind]
-    check_fields(effect, {"kind": text_field(1, 32), **fields}, {"payee": MEMBER} if kind == "spend" else None)
+    check_fields(effect, {"kind": text_field(1, 32), **fields}, OPTIONAL_FIELDS.get(kind))
     require(not methods or proposal["method"] in methods, "wrong_method")
     member = effect.get("member", b"")
     match kind:
@@ -109,6 +115,8 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
         case "suspend" | "expel":
             require(state.is_member(member), "not_member")
             require(state.active() != [member], "bad_action")
+        case "hold":
+            require(state.is_member(member), "not_member")
         case "appeal":
             require(effect["poll"] in state.polls, "bad_action")
             poll = state.polls[effect["poll"]]
@@ -123,7 +131,9 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
             require(member in state.members and member not in pending_expulsions(state), "bad_action")
             member_row = state.members[member]
             require(
-                member_row["suspended_ms"] > 0 or member_row["status"] in ("associate", "left", "expelled"),
+                member_row["suspended_ms"] > 0
+                or len(state.holds_in_force(member)) > 0
+                or member_row["status"] in ("associate", "left", "expelled"),
                 "bad_action",
             )
         case "rekey":
@@ -134,6 +144,23 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
                 "not_successor",
             )
     return decision
+
+
+def make_hold_row(effect: dict[str, Any], until: int, *, is_confirmed: bool) -> list[Any]:
+    return [effect["member"], effect.get("sku", ""), effect.get("fingerprints", []), until, is_confirmed]
+
+
+def place_interim_hold(state: ReferenceState, proposal: dict[str, Any]) -> None:
+    effect, period = proposal["effect"], state.get_number("hold_ms")
+    require(period > 0 and proposal["member"] in state.offices.get("steward", {}), "not_entitled")
+    for row in state.holds_in_force(effect["member"]):
+        require(row[1] != "" and row[1] != effect.get("sku"), "bad_action")
+    until = state.time_ms + period
+    for member, _, _, other_until, is_confirmed in state.holds.values():
+        if member == effect["member"] and not is_confirmed:
+            require(state.time_ms < other_until, "bad_action")
+            until = min(until, other_until)
+    state.holds[proposal["id"]] = make_hold_row(effect, until, is_confirmed=False)
 
 
 def enact_poll(state: ReferenceState, poll_id: bytes) -> None:
@@ -177,6 +204,8 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
             state.admit(state.check_application(effect["application"]), proposal["member"])
         case "suspend":
             member_row["suspended_ms"] = max(member_row["suspended_ms"], now + effect["for_ms"])
+        case "hold":
+            state.holds[proposal["id"]] = make_hold_row(effect, now + effect["for_ms"], is_confirmed=True)
         case "expel":
             member_row.update(status="expelled", suspended_ms=0, since_slot=state.slot, ready_ms=None)
         case "appeal":
@@ -187,6 +216,9 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
                 state.members[member]["suspended_ms"] = 0
         case "reinstate" if member_row["suspended_ms"]:
             member_row["suspended_ms"] = 0
+        case "reinstate" if state.holds_in_force(effect["member"]):
+            for row in state.holds_in_force(effect["member"]):
+                row[3] = now
         case "reinstate":
             member_row.update(
                 status="newcomer", sponsor=proposal["member"], since_slot=state.slot, since_ms=now, absent_ms=0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from tests.conformance.reference import secret_polls
-from tests.conformance.reference.effects import check_effect, get_proposal
+from tests.conformance.reference.effects import check_effect, get_proposal, place_interim_hold
 from tests.conformance.reference.encoding import (
     RejectionError,
     Validator,
@@ -57,6 +57,9 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         authors_polls = [item for item in state.polls.values() if parse_statement(item["proposal"])["member"] == author]
         require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_action")
     decision = check_effect(state, proposal)
+    is_interim = proposal["effect"].get("interim", False)
+    if is_interim:
+        place_interim_hold(state, proposal)
     rule = state.charter[decision]
     voters, interested = select_voters(state, proposal["effect"])
     responses = [[author, True]] if author in proposal["effect"].get("candidates", []) else []
@@ -90,7 +93,7 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
         state.verify(second)
-    needed = 0 if is_appeal else min(state.get_number("seconders"), len(state.active()) - 1)
+    needed = 0 if is_appeal or is_interim else min(state.get_number("seconders"), len(state.active()) - 1)
     require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_action")
     state.polls[proposal["id"]] = poll
 
@@ -100,6 +103,8 @@ def draw_lots(state: ReferenceState, options: int) -> list[int]:
 
 
 def get_period(proposal: dict[str, Any], rule: list[Any], earliest: int) -> tuple[int, int]:
+    if proposal["effect"]["kind"] == "hold":
+        return earliest, earliest + rule[1]
     opens = earliest
     if proposal["effect"]["kind"] != "appeal" and proposal.get("opens_ms", 0) > earliest:
         opens = min(proposal["opens_ms"], earliest + 90 * DAY)
@@ -112,7 +117,7 @@ def select_voters(state: ReferenceState, effect: dict[str, Any]) -> tuple[list[b
     voters = state.active()
     is_spending = effect["kind"] == "spend"
     member = effect.get("payee" if is_spending else "member")
-    if effect["kind"] not in ("spend", "suspend", "expel", "recall") or member not in voters:
+    if effect["kind"] not in ("spend", "suspend", "hold", "expel", "recall") or member not in voters:
         return voters, None
     if len(voters) >= 3 and state.get_choice("recuse_payee" if is_spending else "recuse_subject") == "yes":
         voters.remove(member)
@@ -126,7 +131,7 @@ def get_question(poll: dict[str, Any]) -> dict[str, Any]:
         for option, candidate in enumerate(proposal["effect"].get("candidates", []))
         if [candidate, True] in poll["revisions"][6]
     ]
-    needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "expel", "recall")
+    needs_two = proposal["effect"]["kind"] in ("spend", "suspend", "hold", "expel", "recall")
     return {
         "method": proposal["method"],
         "options": len(proposal["options"]),

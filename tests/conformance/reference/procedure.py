@@ -43,7 +43,7 @@ def get_controller(poll: StateRow) -> bytes | None:
 
 
 def check_amendable(poll: StateRow, statement: Statement) -> None:
-    require(get_proposal(poll)["effect"]["kind"] != "appeal", "bad_action")
+    require(get_proposal(poll)["effect"]["kind"] not in ("appeal", "hold"), "bad_action")
     require(statement["member"] in [*get_voters(poll), get_controller(poll)], "not_entitled")
     require(statement["base"] == (poll["revisions"][BASE] or statement["proposal"]), "bad_action")
 

@@ -69,6 +69,7 @@ NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "fee_bp": (0, 0, 2000, 100, "number"),
     "seconders": (0, 0, 20, 0, "charter"),
     "max_proxies": (2, 0, 10, 0, "charter"),
+    "hold_ms": (10 * DAY, 0, 30 * DAY, 0, "charter"),
     "attesters": (0, 0, 10, 0, "charter"),
     "wait_ms": (30 * DAY, 0, 366 * DAY, 0, "charter"),
     "poll_extension_ms": (DAY, 0, 7 * DAY, 0, "charter"),
@@ -195,6 +196,8 @@ class ReferenceState:
         self.uses: dict[bytes, int] = {}
         self.proxies: dict[bytes, list[Any]] = {}
         self.resigned: dict[bytes, list[int]] = {}
+        self.holds: dict[bytes, list[Any]] = {}
+        """Poll ID -> [member, sku, fingerprints, until, confirmed]."""
         self.polls: dict[bytes, StateRow] = {}
         self.outcomes: dict[bytes, list[Any]] = {}
         self.logs: dict[bytes, dict[bytes, dict[str, Any]]] = {}
@@ -233,6 +236,7 @@ class ReferenceState:
         if self.proxies:
             out[b"proxies"] = [self.proxy_salt, [[giver, *self.proxies[giver]] for giver in sorted(self.proxies)]]
         out |= {b"resigned/" + seat: times for seat, times in self.resigned.items()}
+        out |= {b"hold/" + item: value for item, value in self.holds.items()}
         out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
         return {key: encode_canonical(value) for key, value in out.items()}
@@ -268,6 +272,8 @@ class ReferenceState:
                     self.proxy_salt, self.proxies = value[0], {row[0]: row[1:] for row in value[1]}
                 case b"resigned":
                     self.resigned[rest] = value
+                case b"hold":
+                    self.holds[rest] = value
                 case b"poll":
                     self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=True))
                 case b"outcome":
@@ -282,6 +288,10 @@ class ReferenceState:
     def is_active(self, member: bytes) -> bool:
         member_row = self.members.get(member)
         return member_row is not None and member_row["status"] == "active" and member_row["suspended_ms"] == 0
+
+    def holds_in_force(self, member: bytes) -> list[list[Any]]:
+        rows = [row for row in self.holds.values() if row[0] == member and self.time_ms < row[3]]
+        return rows if self.is_member(member) else []
 
     def active(self) -> list[bytes]:
         return sorted(filter(self.is_active, self.members))
@@ -382,6 +392,8 @@ class ReferenceState:
         amendment = poll["revisions"][1] and parse_statement(poll["revisions"][1])["id"]
         entitled = len(poll["voters"]) // 20
         self.outcomes[poll_id] = [poll["class"], result, self.slot, self.time_ms, voters, entitled, chosen, amendment]
+        if result != "passed" and poll_id in self.holds:
+            self.holds[poll_id][3] = min(self.holds[poll_id][3], self.time_ms)
 
     # Policy parameters
 

@@ -26,6 +26,7 @@ from tests.conformance.vectors import (
     enactment,
     examples,
     goal_rooms,
+    holds,
     messaging,
     objects,
     orders,
@@ -81,6 +82,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "polls": ("voting.md 2, 3, 11, 12", "ballots, counts and the poll lifecycle", voting.build_voting_vectors),
     "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
+    "holds": ("voting.md 13.3", "placing, confirming and lifting holds", holds.build_hold_vectors),
     "tally_methods": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
     "secret_polls": (
         "secret-ballots.md 2",

@@ -17,6 +17,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
+from coopnode.catalog.visibility import CatalogVisibility
 from coopnode.catalog.proofs import RecordProver
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p import query_forwarding
@@ -256,7 +257,7 @@ class ForgedResponse:
 
 
 def get_proved_rows(live_node: LiveNode, author: LiveNode, sku: str) -> list[ProvedRecord]:
-    rows = live_node.context.database.read(lambda tx: RecordProver(tx).prove_listing(author.context.member_id, sku))
+    rows = live_node.context.database.read(lambda tx: RecordProver(tx, CatalogVisibility(None)).prove_listing(author.context.member_id, sku))
     assert rows is not None
     return rows
 

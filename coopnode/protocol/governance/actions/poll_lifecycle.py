@@ -18,6 +18,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import (
     ballot_timeliness,
     effects,
+    holds,
     parameters,
     polls,
     recusal,
@@ -100,12 +101,15 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
         seconders.add(second.member_id)
     if len(seconders) < count_required_seconds(proposal, state):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the proposal does not have enough seconds")
-    return state.with_poll(poll)
+    return holds.place_interim_hold(poll, state.with_poll(poll))
 
 
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
-    """Return how many members must second a proposal, at most all other active members. Appeals need none."""
-    if proposal.fields["effect"]["kind"] == "appeal":
+    """Return how many members must second a proposal, at most all other active members.
+
+    Appeals and interim holds need none.
+    """
+    if proposal.fields["effect"]["kind"] == "appeal" or holds.is_interim(proposal.fields["effect"]):
         return 0
     return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
 
@@ -124,6 +128,8 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     if proposal.fields["effect"]["kind"] != "appeal":
         _check_can_propose(proposal.member_id, state)
     decision = effects.check_effect(proposal, state)
+    if holds.is_interim(proposal.fields["effect"]):
+        holds.get_interim_end_ms(proposal, state)  # Only now: the vote stands even if the steward leaves office.
     rule = state.charter[decision]
     opens_ms, closes_ms = revisions.get_voting_period(proposal.fields, rule, state.time_ms + rule.notice_ms)
     voters, interested_id = recusal.select_voters(proposal, state)

@@ -101,7 +101,7 @@ def count_majority(poll: PollState) -> int:
 
 def _get_amendable_poll(statement: SignedStatement, state: CoopState) -> PollState:
     poll = _get_poll_in_notice(statement, state)
-    _require(poll.effect["kind"] != "appeal", "an appeal cannot be amended")
+    _require(poll.effect["kind"] not in ("appeal", "hold"), "an appeal or a hold cannot be amended")
     _require(
         statement.member_id in poll.electorate or poll.is_controlled_by(statement.member_id),
         "only the proposer and the poll's voters can amend",

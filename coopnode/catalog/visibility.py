@@ -1,0 +1,145 @@
+"""Decides which members and listings this site shows.
+
+Three things take a catalog or a listing off a site: its seller's suspension or departure, a co-op-wide hold, and the
+operator's own decision to hide it. Everything that reads catalogs for buyers (`CatalogReader`, `SearchService`,
+`RecordProver`, `SellerTerms`) asks `CatalogVisibility`. Storage, indexing and replication do not, so other sites are
+unaffected and a decision takes effect, or is undone, without reindexing.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import cached_property
+from hashlib import sha256
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.moderation import (
+    HidingRecord,
+    ModerationTarget,
+    compute_fingerprints,
+    decode_hiding_record,
+)
+from coopnode.protocol.catalog.records import HIDDEN, LISTING
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+_REVISION_KEY = "hidden_revision"
+"""Key in `meta` that changes with the operator's decisions, which apply even while they wait to be published."""
+
+
+class CatalogVisibility:
+    """What one site shows at one moment. Immutable."""
+
+    def __init__(self, roster: CoopState | None, targets: Iterable[ModerationTarget] = ()) -> None:
+        self._roster = roster
+        self.targets = frozenset(targets)
+        """What is hidden or on hold."""
+        self.tag = sha256(encode([[*target[:2], list(target[2])] for target in sorted(self.targets)])).hexdigest()[:12]
+        """Identifies `targets` in cache keys and ETags."""
+        self._skus: defaultdict[bytes, set[str]] = defaultdict(set)
+        self._fingerprints: defaultdict[bytes, set[bytes]] = defaultdict(set)
+        for member_id, sku, fingerprints in self.targets:
+            self._skus[member_id].add(sku)
+            self._fingerprints[member_id].update(fingerprints)
+
+    @cached_property
+    def hidden_sellers(self) -> frozenset[str]:
+        """Hex IDs of the current and former members that are not shown."""
+        member_ids = () if self._roster is None else self._roster.members
+        return frozenset(member_id.hex() for member_id in member_ids if not self.shows_member(member_id))
+
+    @cached_property
+    def hidden_listings(self) -> frozenset[ModerationTarget]:
+        """The targets that are single listings."""
+        return frozenset(target for target in self.targets if target.sku)
+
+    def shows_member(self, member_id: bytes) -> bool:
+        """Return False if a member is hidden, on hold or suspended, or has left."""
+        roster = self._roster
+        is_barred = roster is not None and member_id in roster.members and not roster.can_sell(member_id)
+        return not is_barred and "" not in self._skus.get(member_id, ())
+
+    def shows_listing(self, member_id: bytes, sku: str, listing: Mapping[str, Any] | None) -> bool:
+        """Return whether a listing is shown. Without its decoded record, only its seller and SKU are checked."""
+        if not self.shows_member(member_id) or sku in self._skus.get(member_id, ()):
+            return False
+        fingerprints = self._fingerprints.get(member_id)
+        if not fingerprints or listing is None:
+            return True
+        return fingerprints.isdisjoint(compute_fingerprints(listing["title"], listing.get("gtin", "")))
+
+    def shows_encoded(self, member_id: bytes, sku: str, value: bytes | None) -> bool:
+        """Like `shows_listing`, for an encoded record. It is decoded only if that can change the answer."""
+        listing = None
+        if value is not None and self._fingerprints.get(member_id):
+            with suppress(ProtocolError):
+                listing = records.decode_record(LISTING, sku.encode(), value)
+        return self.shows_listing(member_id, sku, listing)
+
+    def shows_stored(self, tx: Transaction, member_id: bytes, sku: str) -> bool:
+        """Like `shows_listing`, for the version that this node stores, if any."""
+        stream, is_needed = StreamId(member_id, STREAM_PUBLIC), self._fingerprints.get(member_id)
+        value = tx.catalogs.get(stream, LISTING, sku.encode(errors="replace")) if is_needed else None
+        return self.shows_encoded(member_id, sku, value)
+
+    def list_hidden_skus(self, member_id: bytes) -> list[str]:
+        """Return the SKUs of a member that a decision names. Copies under other SKUs are not included."""
+        return sorted(filter(None, self._skus.get(member_id, ())))
+
+
+class _CachedVisibility(NamedTuple):
+    revision: tuple[int, bytes | None]
+    roster: CoopState
+    holds: tuple[ModerationTarget, ...]
+    visibility: CatalogVisibility
+
+
+_CACHE: WeakKeyDictionary[NodeContext, _CachedVisibility] = WeakKeyDictionary()
+
+
+def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | None = None) -> CatalogVisibility:
+    """Return what this site shows now. Thread-safe. Pass the catalogs' *change_seq* if known, to save a query.
+
+    A hold ends by this node's clock, so it lapses even if the co-op finalizes no more blocks.
+    """
+    if context.membership is None:
+        return CatalogVisibility(None)
+    roster = context.membership.roster
+    now_ms = max(context.env.now_ms(), roster.time_ms)
+    holds = tuple(hold.target for hold in roster.holds.values() if hold.until_ms > now_ms)
+    revision = tx.catalogs.get_last_change_seq() if change_seq is None else change_seq, tx.meta.get(_REVISION_KEY)
+    cached = _CACHE.get(context)
+    if cached is None or cached.roster is not roster or (cached.revision, cached.holds) != (revision, holds):
+        hidden = (record.target for record in list_own_hiding_records(tx, context) if not record.ended_ms)
+        visibility = CatalogVisibility(roster, (*holds, *hidden))
+        if cached is not None and cached.roster is roster and cached.visibility.tag == visibility.tag:
+            visibility = cached.visibility  # Most changes to catalogs leave it as it is; keep what it has computed.
+        cached = _CACHE[context] = _CachedVisibility(revision, roster, holds, visibility)
+    return cached.visibility
+
+
+def invalidate_visibility(tx: Transaction, context: NodeContext) -> None:
+    """Make every process of this node reload the operator's decisions once *tx* commits."""
+    tx.meta.set(_REVISION_KEY, context.env.random_bytes(8))
+
+
+def list_own_hiding_records(tx: Transaction, context: NodeContext) -> list[HidingRecord]:
+    """Return the operator's current and ended decisions, including unpublished ones."""
+    return list(parse_hiding_records(own_records.get_own_records(tx, context, HIDDEN).items()))
+
+
+def parse_hiding_records(rows: Iterable[tuple[bytes, bytes]]) -> Iterator[HidingRecord]:
+    """Decode (key, value) rows of the `hidden` collection. An invalid record counts as absent."""
+    for key, value in rows:
+        with suppress(ProtocolError):
+            yield decode_hiding_record(key, value)
