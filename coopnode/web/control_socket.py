@@ -213,7 +213,7 @@ class ControlServer:
         if page is None:
             page = await node.read(
                 lambda tx: listing_lookup.search_local(
-                    node, CatalogReader(tx, node.context, self._cache), text, limit, offset
+                    node, tx, CatalogReader(tx, node.context, self._cache), text, limit, offset
                 )
             )
         return msgspec.convert(page, ListingSearchResponse)

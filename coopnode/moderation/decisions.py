@@ -1,0 +1,175 @@
+"""Operations that hide listings and members on this site, propose holds, and list everybody's decisions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
+
+from coopnode.catalog import visibility
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.i18n import _
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.governance import proposal_checks, service
+from coopnode.governance.operations import serialize_proposal
+from coopnode.governance.proposal_builder import resolve_member
+from coopnode.governance.rpc_schemas import ProposalView
+from coopnode.moderation import reports
+from coopnode.moderation.rpc_schemas import (
+    GetModerationLog,
+    HideTarget,
+    HidingResult,
+    HidingView,
+    HoldView,
+    ModerationLog,
+    ProposeHold,
+    UnhideTarget,
+)
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.moderation import HidingRecord, ModerationTarget, compute_fingerprints
+from coopnode.protocol.catalog.records import HIDDEN, LISTING
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import holds
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+HISTORY_MS = 365 * DAY_MS
+"""How long an ended decision stays in the log, so that hiding a competitor for a weekend leaves a trace."""
+MAX_RECORDS_PER_SITE = 1_000
+"""Limits what one member can make the others read, and the size of the filter in every search."""
+
+
+def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> tuple[HidingResult, PostCommit]:
+    """Hide a listing or member, or change the reason. Raises InvalidInputError or NotFoundError."""
+    reason = reports.parse_text(request.reason, "reason", is_required=True)
+    target, now_ms = _resolve_target(tx, context, request.member, request.sku), context.env.now_ms()
+    if target.member_id == context.member_id:
+        raise InvalidInputError("You cannot hide your own shop or products. Delete the product instead.")
+    own = {record.target.record_key: record for record in visibility.list_own_hiding_records(tx, context)}
+    previous = own.pop(target.record_key, None)
+    if previous is not None and not previous.ended_ms:  # The seller may have edited the listing since.
+        target, now_ms = previous.target, previous.at_ms
+    expired = [key for key, record in own.items() if 0 < record.ended_ms < context.env.now_ms() - HISTORY_MS]
+    if len(own) - len(expired) >= MAX_RECORDS_PER_SITE:
+        if target.sku:
+            raise InvalidInputError(
+                "You have reached the limit of {limit} decisions. Hide the member instead.", limit=MAX_RECORDS_PER_SITE
+            )
+    tx.pending_edits.add((HIDDEN, key, None) for key in expired)
+    result = _publish(tx, context, HidingRecord(target, reason, now_ms))
+    reports.close_hidden_reports(tx, context, target.member_id, reason)
+    return result
+
+
+def unhide_target(tx: Transaction, context: NodeContext, request: UnhideTarget) -> tuple[HidingResult, PostCommit]:
+    """End one of this operator's decisions. Raises NotFoundError."""
+    subject = resolve_member(tx, context, request.member), request.sku
+    for record in visibility.list_own_hiding_records(tx, context):
+        if record.target[:2] == subject and not record.ended_ms:
+            return _publish(tx, context, replace(record, ended_ms=context.env.now_ms()))
+    raise NotFoundError("You have not hidden this. Only a vote can lift a hold or a suspension.")
+
+
+def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> tuple[HidingResult, PostCommit]:
+    key = record.target.record_key
+    post_commit = own_records.publish_records(tx, context, [(HIDDEN, key, record.to_fields())])
+    visibility.invalidate_visibility(tx, context)
+    view = _serialize_record(CatalogReader(tx, context), context.member_id, record)
+    return HidingResult(view, is_published=not tx.pending_edits.get(HIDDEN, key)[0]), post_commit
+
+
+def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) -> tuple[ProposalView, PostCommit]:
+    """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
+    reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_membership().roster
+    target = _resolve_target(tx, context, request.member, request.sku)
+    if request.is_interim and not holds.is_steward(roster, context.member_id):
+        raise NodeError("Only an elected steward can place a hold before the vote. You can propose one instead.")
+    effect = {"kind": "hold", "member": target.member_id, "for_ms": request.for_ms, "interim": request.is_interim}
+    effect |= own_records.omit_empty({"sku": target.sku, "fingerprints": target.fingerprints})
+    proposal_checks.check_effect(roster, effect)
+    title = _("Hold on a listing") if target.sku else _("Hold on a member's listings")
+    proposal, post_commit = service.submit_proposal(tx, context, service.ProposalDraft(title, reason, effect))
+    post_commit.merge(context.process_pending(tx))
+    return serialize_proposal(tx, context, proposal), post_commit
+
+
+def _resolve_target(tx: Transaction, context: NodeContext, member: str, sku: str) -> ModerationTarget:
+    """Find a member or listing, even if it is hidden. A catalog that is not stored here may have any valid SKU."""
+    member_id = resolve_member(tx, context, member)
+    if not sku:
+        return ModerationTarget(member_id)
+    try:
+        key = records.make_listing_key(sku)
+        value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, key)
+        if value is not None:
+            listing = records.decode_record(LISTING, key, value)
+            return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
+        if CatalogReader(tx, context).is_remote(member_id) or reports.is_reported(tx, member_id, sku):
+            return ModerationTarget(member_id, sku)
+    except ProtocolError:
+        pass  # An invalid SKU or record counts as absent.
+    raise NotFoundError("This member has no product with the SKU '{sku}'.", sku=truncate_input(sku)).for_field("sku")
+
+
+def get_moderation_log(tx: Transaction, context: NodeContext, _request: GetModerationLog) -> ModerationLog:
+    """Return the holds in force and the decisions of all current members."""
+    catalog, roster = CatalogReader(tx, context), context.require_membership().roster
+    return ModerationLog(
+        holds=[
+            HoldView(
+                poll_id.hex(),
+                hold.target.member_id.hex(),
+                catalog.get_member_name(hold.target.member_id),
+                hold.target.sku,
+                hold.until_ms,
+                hold.is_confirmed,
+            )
+            for poll_id, hold in sorted(visibility.get_holds_in_force(context).items())
+        ],
+        hidden=sorted(
+            (_serialize_record(catalog, *entry) for entry in _iter_records(tx, context)), key=lambda view: -view.at_ms
+        ),
+        is_steward=holds.is_steward(roster, context.member_id),
+        is_complete=context.scope.replica is not ReplicaMode.LIGHT,
+    )
+
+
+def _iter_records(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, HidingRecord]]:
+    """Yield (operator's member ID, decision)."""
+    roster = context.require_membership().roster
+    for record in visibility.list_own_hiding_records(tx, context):
+        yield context.member_id, record
+    for site_id in tx.catalogs.get_collection_roots(HIDDEN):
+        if site_id != context.member_id and roster.is_member(site_id):
+            rows = tx.catalogs.iter_records(StreamId(site_id, STREAM_MEMBERS), HIDDEN)
+            for record in visibility.parse_hiding_records(islice(rows, MAX_RECORDS_PER_SITE + len(roster.members))):
+                yield site_id, record
+
+
+def _serialize_record(catalog: CatalogReader, site_id: bytes, record: HidingRecord) -> HidingView:
+    member_id = record.target.member_id
+    return HidingView(
+        site=site_id.hex(),
+        site_name=catalog.get_member_name(site_id),
+        member=member_id.hex(),
+        member_name=catalog.get_member_name(member_id),
+        sku=record.target.sku,
+        reason=record.reason,
+        at_ms=record.at_ms,
+        ended_ms=record.ended_ms or None,
+    )
+
+
+OPERATIONS = (
+    mutation(HideTarget, hide_target),
+    mutation(UnhideTarget, unhide_target),
+    mutation(ProposeHold, propose_hold),
+    query(GetModerationLog, get_moderation_log),
+)
