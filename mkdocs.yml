@@ -62,6 +62,7 @@ nav:
       - members/successor.md
       - members/procedure.md
       - members/secret-ballots.md
+      - members/holds.md
       - members/treasury.md
       - members/group-buys.md
   - Operators:
@@ -73,6 +74,7 @@ nav:
       - operators/backups.md
       - operators/guest-data.md
       - operators/places-and-maps.md
+      - operators/moderation.md
       - operators/monitoring.md
       - operators/scaling.md
       - operators/hosting.md

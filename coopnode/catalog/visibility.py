@@ -29,7 +29,7 @@ from coopnode.protocol.catalog.moderation import (
 from coopnode.protocol.catalog.records import HIDDEN, LISTING
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state import CoopState, HoldEntry
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
@@ -108,15 +108,11 @@ _CACHE: WeakKeyDictionary[NodeContext, _CachedVisibility] = WeakKeyDictionary()
 
 
 def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | None = None) -> CatalogVisibility:
-    """Return what this site shows now. Thread-safe. Pass the catalogs' *change_seq* if known, to save a query.
-
-    A hold ends by this node's clock, so it lapses even if the co-op finalizes no more blocks.
-    """
+    """Return what this site shows now. Thread-safe. Pass the catalogs' *change_seq* if known, to save a query."""
     if context.membership is None:
         return CatalogVisibility(None)
     roster = context.membership.roster
-    now_ms = max(context.env.now_ms(), roster.time_ms)
-    holds = tuple(hold.target for hold in roster.holds.values() if hold.until_ms > now_ms)
+    holds = tuple(hold.target for hold in get_holds_in_force(context).values())
     revision = tx.catalogs.get_last_change_seq() if change_seq is None else change_seq, tx.meta.get(_REVISION_KEY)
     cached = _CACHE.get(context)
     if cached is None or cached.roster is not roster or (cached.revision, cached.holds) != (revision, holds):
@@ -126,6 +122,13 @@ def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | Non
             visibility = cached.visibility  # Most changes to catalogs leave it as it is; keep what it has computed.
         cached = _CACHE[context] = _CachedVisibility(revision, roster, holds, visibility)
     return cached.visibility
+
+
+def get_holds_in_force(context: NodeContext) -> dict[bytes, HoldEntry]:
+    """Return the holds by poll ID. They end by this node's clock, so they lapse even if consensus has stalled."""
+    roster = context.require_membership().roster
+    now_ms = max(context.env.now_ms(), roster.time_ms)
+    return {poll_id: hold for poll_id, hold in roster.holds.items() if hold.until_ms > now_ms}
 
 
 def invalidate_visibility(tx: Transaction, context: NodeContext) -> None:

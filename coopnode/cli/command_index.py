@@ -66,6 +66,7 @@ TOPICS = {
     "Governance": {
         "vote": CommandEntry("vote:vote", "Propose, discuss and vote on decisions."),
         "policy": CommandEntry("policy:policy", "Show the co-op's current policies and decision rules."),
+        "moderation": CommandEntry("moderation:moderation", "Handle buyers' reports, and hide listings or members."),
         "minutes": CommandEntry("minutes:minutes", "Read, print and verify the minutes."),
         "treasury": CommandEntry("treasury:treasury", "View the co-op's fees, contributions and spending."),
         "direct-debit": CommandEntry(

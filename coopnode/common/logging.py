@@ -24,7 +24,9 @@ _REPLACEMENT = "\N{REPLACEMENT CHARACTER}"
 # Both patterns run in linear time, because logged text can be attacker-controlled.
 _EMAIL = re.compile(r"(?<![^\s@<>'\"(),;:=/])[^\s@<>'\"(),;:=/]+@[^\s@<>'\"(),;:/]+")
 _URL = re.compile(r"\b([a-z][a-z0-9+.-]{0,30}://)(?:[^\s/@'\"]*@)?([^\s/'\"?#<>),]+)[/?#][^\s'\"<>),]+", re.IGNORECASE)
-_SECRET_PATH = re.compile(r"(/(?:orders?|rooms?|email|login|setup/link|calendar|webhooks|accept)/)(?!{)[^\s'\"<>),]+")
+_SECRET_PATH = re.compile(
+    r"(/(?:orders?|rooms?|report|email|login|setup/link|calendar|webhooks|accept)/)(?!{)[^\s'\"<>),]+"
+)
 """Paths that contain access tokens. Route templates, which have a brace there, are not matched."""
 _QUOTED = re.compile(r"(['\"]).*['\"]", re.DOTALL)
 

@@ -24,6 +24,7 @@ from coopnode.goal_rooms.rpc_schemas import (
     ListRoomGuests,
     ResetGuestLink,
 )
+from coopnode.moderation import reports
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
 from coopnode.sales.cart import checkout
@@ -102,7 +103,7 @@ def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[N
 def erase_guest_by_email(
     tx: Transaction, context: NodeContext, request: EraseGuestData
 ) -> tuple[ErasedGuestData, PostCommit]:
-    """Erase the checkouts and rooms for which a guest entered this address here. Raises NotFoundError if none."""
+    """Erase the checkouts, rooms and reports for which a guest entered this address. Raises NotFoundError if none."""
     email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
     checkouts = [
         orders
@@ -110,13 +111,16 @@ def erase_guest_by_email(
         if any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].casefold() == email for row in orders)
     ]
     room_guests = [guest for guest in tx.goal_rooms.list_guests_with_email() if guest.email.casefold() == email]
-    if not checkouts and not room_guests:
+    report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
+    if not checkouts and not room_guests and not report_ids:
         raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
     for orders in checkouts:
         checkout.erase_checkout(mailbox, orders)
     for guest in room_guests:
         erasure.erase_guest(mailbox, guest.room_id, guest.seat)
-    return ErasedGuestData(checkouts=len(checkouts), rooms=len(room_guests)), mailbox.post_commit
+    for report_id in report_ids:
+        reports.erase_report(tx, report_id)
+    return ErasedGuestData(len(checkouts), len(room_guests), len(report_ids)), mailbox.post_commit
 
 
 def parse_email(text: str) -> str:

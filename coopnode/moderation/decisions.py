@@ -37,6 +37,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import holds
 from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.governance.revisions import MAX_HOLD_WINDOW_MS
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.storage import Transaction
 
@@ -57,11 +58,10 @@ def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> t
     if previous is not None and not previous.ended_ms:  # The seller may have edited the listing since.
         target, now_ms = previous.target, previous.at_ms
     expired = [key for key, record in own.items() if 0 < record.ended_ms < context.env.now_ms() - HISTORY_MS]
-    if len(own) - len(expired) >= MAX_RECORDS_PER_SITE:
-        if target.sku:
-            raise InvalidInputError(
-                "You have reached the limit of {limit} decisions. Hide the member instead.", limit=MAX_RECORDS_PER_SITE
-            )
+    if len(own) - len(expired) >= MAX_RECORDS_PER_SITE and target.sku and previous is None:
+        raise InvalidInputError(
+            "You have reached the limit of {limit} decisions. Hide the member instead.", limit=MAX_RECORDS_PER_SITE
+        )
     tx.pending_edits.add((HIDDEN, key, None) for key in expired)
     result = _publish(tx, context, HidingRecord(target, reason, now_ms))
     reports.close_hidden_reports(tx, context, target.member_id, reason)
@@ -94,8 +94,12 @@ def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) ->
     effect = {"kind": "hold", "member": target.member_id, "for_ms": request.for_ms, "interim": request.is_interim}
     effect |= own_records.omit_empty({"sku": target.sku, "fingerprints": target.fingerprints})
     proposal_checks.check_effect(roster, effect)
+    if (request.window_ms or 0) > MAX_HOLD_WINDOW_MS:
+        raise InvalidInputError("The vote on a hold cannot be made longer than one day. Leave out the voting period.")
     title = _("Hold on a listing") if target.sku else _("Hold on a member's listings")
-    proposal, post_commit = service.submit_proposal(tx, context, service.ProposalDraft(title, reason, effect))
+    proposal, post_commit = service.submit_proposal(
+        tx, context, service.ProposalDraft(title, reason, effect, window_ms=request.window_ms)
+    )
     post_commit.merge(context.process_pending(tx))
     return serialize_proposal(tx, context, proposal), post_commit
 

@@ -123,7 +123,9 @@ def require_report(tx: Transaction, context: NodeContext, token: str) -> ReportR
         row = tx.listing_reports.get(bytes.fromhex(token[: 2 * _ID_BYTES]))
     except ValueError:
         row = None
-    if row is None or not hmac.compare_digest(make_token(context, row.report_id).encode(), token.encode(errors="replace")):
+    if row is None or not hmac.compare_digest(
+        make_token(context, row.report_id).encode(), token.encode(errors="replace")
+    ):
         raise NotFoundError("This link is invalid or has expired.")
     return row
 
@@ -136,10 +138,12 @@ def erase_report(tx: Transaction, report_id: bytes) -> None:
         tx.notifications.delete_for_order(report_id, scope)
 
 
-def erase_expired_reports(tx: Transaction, context: NodeContext) -> None:
-    """Delete the reports that were decided, or left undecided, for longer than guests' data is kept."""
-    for report_id in tx.listing_reports.list_expired(*guest_retention.get_cutoffs_ms(context)):
+def erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
+    """Delete the reports that were decided, or left open, longer ago than guests' data is kept. Returns how many."""
+    report_ids = tx.listing_reports.list_expired(*guest_retention.get_cutoffs_ms(context))
+    for report_id in report_ids:
         erase_report(tx, report_id)
+    return len(report_ids)
 
 
 # Operators

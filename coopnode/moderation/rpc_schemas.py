@@ -131,6 +131,8 @@ class ProposeHold(RpcRequest[ProposalView], tag="moderation.hold"):
     for_ms: int
     sku: str = ""
     is_interim: bool = True
+    window_ms: int | None = None
+    """A voting period of up to one day, if the charter's is shorter."""
 
 
 class ListReports(RpcRequest[ReportList], tag="moderation.reports"):

@@ -1,4 +1,4 @@
-"""Periodic background tasks: update the treasury totals, countersign former officers' records, trim the audit log.
+"""Periodic background tasks: update the treasury totals, countersign former officers' records, delete expired data.
 
 Work is done in small batches so that it never blocks the writer thread, and is redone if lost in a crash.
 """
@@ -14,6 +14,7 @@ from coopnode.accounts import audit
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import countersignatures
+from coopnode.moderation import reports
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.treasury import totals
 
@@ -55,6 +56,7 @@ async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Aw
                 since_countersign_s = 0.0
                 await host.run_action(lambda tx: (None, countersignatures.countersign_ended_terms(tx, context)))
                 await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))
+                await host.run_action(lambda tx: (reports.erase_expired_reports(tx, context), PostCommit()))
         except StorageUnavailableError:
             raise  # the supervisor retries once there is disk space
         except Exception:  # data from other members must not crash the node

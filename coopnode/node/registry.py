@@ -28,6 +28,8 @@ from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import reimport_protection
+from coopnode.moderation import decisions as moderation_decisions
+from coopnode.moderation import reports as listing_reports
 from coopnode.node import operations as node_operations
 from coopnode.node.succession import operations as succession_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
@@ -84,6 +86,8 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *inventory_operations.OPERATIONS,
         *bulk_actions.OPERATIONS,
         *reorder.OPERATIONS,
+        *moderation_decisions.OPERATIONS,
+        *listing_reports.OPERATIONS,
         *node_operations.OPERATIONS,
         *succession_operations.OPERATIONS,
         *discount_operations.OPERATIONS,

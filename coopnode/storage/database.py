@@ -27,6 +27,7 @@ from coopnode.storage.tables.feeds import FeedTable
 from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
 from coopnode.storage.tables.inventory import InventoryTable
+from coopnode.storage.tables.listing_reports import ListingReportTable
 from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.orders import OrderTable
@@ -115,6 +116,7 @@ class Transaction:
     storefronts: StorefrontTable
     notifications: NotificationTable
     email_subscriptions: EmailSubscriptionTable
+    listing_reports: ListingReportTable
     feed_sales: FeedSaleTable
     goal_rooms: GoalRoomTable
     rfq_responses: RfqResponseTable
@@ -304,6 +306,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         StorefrontTable(connection),
         NotificationTable(connection),
         EmailSubscriptionTable(connection),
+        ListingReportTable(connection),
         FeedSaleTable(connection),
         GoalRoomTable(connection),
         RfqResponseTable(connection),

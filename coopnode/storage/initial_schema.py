@@ -800,6 +800,23 @@ CREATE TABLE places (
     PRIMARY KEY (search_key, country, postcode, name, region)
 ) STRICT, WITHOUT ROWID;
 
+-- Buyers' reports about listings.
+CREATE TABLE listing_reports (
+    id BLOB PRIMARY KEY,
+    member_id BLOB NOT NULL,
+    sku TEXT NOT NULL,
+    title TEXT NOT NULL,
+    category TEXT NOT NULL,
+    explanation TEXT NOT NULL,
+    name TEXT NOT NULL,
+    email TEXT NOT NULL,
+    language TEXT NOT NULL,
+    created_ms INTEGER NOT NULL,
+    status TEXT NOT NULL,
+    decided_ms INTEGER,
+    decision_reason TEXT NOT NULL
+) STRICT;
+
 -- Goal room reminders.
 CREATE TABLE room_reminders (
     room BLOB,

@@ -68,7 +68,7 @@ def unblock_guests(state: CliContext, member: str, *, as_json: bool) -> None:
 @with_examples("coopnode guest erase rosa@example.org")
 @pass_state
 def erase_guest(state: CliContext, email: str, *, as_json: bool) -> None:
-    """Erase the checkouts and goal rooms of the guest who entered EMAIL on your site.
+    """Erase the checkouts, goal rooms and reports of the guest who entered EMAIL on your site.
 
     Orders that are not accepted yet are canceled. Your own sales records and invoices are kept.
     """
@@ -77,7 +77,9 @@ def erase_guest(state: CliContext, email: str, *, as_json: bool) -> None:
         output.print_json(erased)
     else:
         checkouts, rooms = output.pluralize(erased.checkouts, "checkout"), output.pluralize(erased.rooms, "goal room")
-        output.print_line(f"Erased the guest from {checkouts} and {rooms}.")
+        output.print_line(
+            f"Erased the guest from {checkouts}, {rooms} and {output.pluralize(erased.reports, 'report')}."
+        )
 
 
 def _print_settings(settings: GuestSettingsView, *, as_json: bool) -> None:

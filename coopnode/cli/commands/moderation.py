@@ -21,7 +21,9 @@ SHORT_ID_LENGTH = 8
 
 
 @click.group("moderation")
-@with_examples("coopnode moderation reports", "coopnode moderation hide 'Corner Shop' K-17 --reason 'Recalled by its maker'")
+@with_examples(
+    "coopnode moderation reports", "coopnode moderation hide 'Corner Shop' K-17 --reason 'Recalled by its maker'"
+)
 def moderation() -> None:
     """Handle buyers' reports, and hide listings or members."""
 
@@ -95,18 +97,28 @@ def unhide_target(state: CliContext, member: str, sku: str, *, as_json: bool) ->
 @click.argument("sku", default="")
 @click.option("--reason", required=True, help="Why. It becomes the text of the proposal.")
 @click.option("--for", "duration", metavar="TIME", default="180d", show_default=True, help="Duration if confirmed.")
+@click.option("--closes", metavar="TIME", help="Voting period of up to 1d, if the charter's is shorter.")
 @click.option("--after-vote", is_flag=True, help="Only propose the hold. Any voting member can do this.")
 @json_option
 @with_examples("coopnode moderation hold 'Corner Shop' K-17 --reason 'Recalled by its maker'")
 @pass_state
 def propose_hold(
-    state: CliContext, member: str, sku: str, reason: str, duration: str, *, after_vote: bool, as_json: bool
+    state: CliContext,
+    member: str,
+    sku: str,
+    *,
+    reason: str,
+    duration: str,
+    closes: str | None,
+    after_vote: bool,
+    as_json: bool,
 ) -> None:
     """As a steward, take MEMBER's listing SKU, or all their listings, off every site.
 
     This opens a vote. The hold lapses unless the vote confirms it.
     """
-    proposal = state.execute(ProposeHold(member, reason, parse_duration(duration), sku, is_interim=not after_vote))
+    window_ms = None if closes is None else parse_duration(closes)
+    proposal = state.execute(ProposeHold(member, reason, parse_duration(duration), sku, not after_vote, window_ms))
     if as_json:
         output.print_json(proposal)
         return
@@ -125,12 +137,19 @@ def list_decisions(state: CliContext, *, as_json: bool) -> None:
         output.print_json(log)
         return
     rows = [
-        ("all", hold.member_name, hold.sku or "all", f"until {output.format_time(hold.until_ms)}",
-         f"{'Confirmed' if hold.is_confirmed else 'Interim'} hold, vote {hold.proposal[:SHORT_ID_LENGTH]}")
+        (
+            "all",
+            hold.member_name,
+            hold.sku or "all",
+            f"until {output.format_time(hold.until_ms)}",
+            f"{'Confirmed' if hold.is_confirmed else 'Interim'} hold, vote {hold.proposal[:SHORT_ID_LENGTH]}",
+        )
         for hold in log.holds
     ]
     for view in log.hidden:
-        period = f"ended {output.format_time(view.ended_ms)}" if view.ended_ms else f"since {output.format_time(view.at_ms)}"
+        period = (
+            f"ended {output.format_time(view.ended_ms)}" if view.ended_ms else f"since {output.format_time(view.at_ms)}"
+        )
         rows.append((view.site_name, view.member_name, view.sku or "all", period, view.reason))
     if rows:
         output.print_table(("Site", "Seller", "Listing", "Time", "Reason"), rows)

@@ -36,7 +36,7 @@ def address_to_guest(
     if is_request:
         subject = _("Confirm your email address for {name}", name=context.require_membership().roster.name)
         paragraphs = [
-            _("This address was entered for an order or a goal room. To open it and get updates, confirm here:"),
+            _("This address was entered for an order, goal room or report. To get updates, confirm here:"),
             url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription),
             _("If you did not expect this, ignore this email. You can also block your address on this site:"),
         ]

@@ -24,7 +24,7 @@ MAX_REASONS = 10
 def build_report_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
-    """Build the notification about a report, which quotes nothing from it. None if it is erased or consent is missing."""
+    """Build the notification about a report, without its contents. None if it is erased or consent is missing."""
     report, notification_id = tx.listing_reports.get(notice.thread_id), f"{notice.notification_id}.report"
     if report is None:
         return None

@@ -10,7 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.node.notifications import goal_rooms, guest_email
+from coopnode.node.notifications import goal_rooms, guest_email, moderation
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
@@ -30,7 +30,7 @@ MAX_NOTIFICATION_AGE_MS = 7 * DAY_MS
 def get_due_notifications(
     tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
 ) -> list[OutgoingNotification]:
-    """Return the notifications about orders, goal rooms and storefront licenses not yet sent on this channel."""
+    """Return the notifications about orders, goal rooms, reports and licenses not yet sent on this channel."""
     if context.membership is None:
         return []
     catalog = CatalogReader(tx, context)
@@ -38,6 +38,8 @@ def get_due_notifications(
     for notice in tx.notifications.list_undelivered(channel, context.env.now_ms() - MAX_NOTIFICATION_AGE_MS):
         if goal_rooms.is_room_or_rfq_notice(notice):
             notification = goal_rooms.build_notification(tx, context, notice, url)
+        elif notice.side in moderation.REPORT_SCOPES:
+            notification = moderation.build_report_notification(tx, context, notice, url)
         elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:
             notification = _build_license_notification(context, notice, url)
         else:

@@ -20,7 +20,7 @@ from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
-from coopnode.node.notifications import certificate, orders, procedure, reconvene, security
+from coopnode.node.notifications import certificate, moderation, orders, procedure, reconvene, security
 from coopnode.node.notifications.channels import (
     NotificationChannel,
     NotificationDeliveryError,
@@ -141,12 +141,15 @@ def _get_sent_ids(tx: Transaction, channel: DeliveryChannel) -> set[str]:
 
 VOTE_SOURCE = NotificationSource(get_due_reminders, mark_reminder_sent, VOTES_POLL_INTERVAL_S)
 SECURITY_SOURCE = NotificationSource(security.get_due_notices, security.mark_notice_sent, ORDERS_POLL_INTERVAL_S)
+MODERATION_SOURCE = NotificationSource(
+    moderation.get_due_statements, moderation.mark_statement_sent, VOTES_POLL_INTERVAL_S
+)
 ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent, ORDERS_POLL_INTERVAL_S)
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
     """Send due notifications on all configured channels until canceled. Returns at once if there are none."""
-    sources = [VOTE_SOURCE, ORDER_SOURCE, SECURITY_SOURCE]
+    sources = [VOTE_SOURCE, MODERATION_SOURCE, ORDER_SOURCE, SECURITY_SOURCE]
     if node.context.config.https == HTTPS_AUTO:
         get_due = partial(certificate.get_due_warnings, node.certificates)
         sources.append(NotificationSource(get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S))

@@ -12,11 +12,13 @@ from typing import Any
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import RULE_BOUNDS, VotingRule
+from coopnode.protocol.governance.charter import DAY_MS, RULE_BOUNDS, VotingRule
 from coopnode.protocol.governance.statements import SignedStatement
 
 WORDING_FIELDS = ("title", "text", "options", "seats", "effect")
 """The fields of a proposal that an amendment replaces."""
+MAX_HOLD_WINDOW_MS = DAY_MS
+"""The longest voting period that a hold can ask for. A longer one in the voting rule still applies."""
 AMENDABLE_EFFECT_FIELDS = frozenset({"value", "rule", "term_ms", "amount_minor", "for_ms"})
 """All other fields say what or whom a proposal is about, and an amendment must be germane."""
 NOMINATED, ACCEPTED, DECLINED = "nominated", "accepted", "declined"
@@ -93,7 +95,7 @@ def get_voting_period(fields: Mapping[str, Any], rule: VotingRule, earliest_ms: 
     Requested dates give way to the rule: a proposal recorded late still gets its full notice and minimum voting period.
     """
     if fields["effect"]["kind"] == "hold":  # A steward must not be able to put off the vote that could lift it.
-        return earliest_ms, earliest_ms + rule.window_ms
+        return earliest_ms, earliest_ms + rule.get_window_ms(min(fields["window_ms"], MAX_HOLD_WINDOW_MS))
     # An open appeal delays an expulsion, so the appellant cannot postpone it.
     requested_ms = 0 if fields["effect"]["kind"] == "appeal" else fields.get("opens_ms", 0)
     opens_ms = max(earliest_ms, min(requested_ms, earliest_ms + RULE_BOUNDS["notice_ms"][1]))

@@ -1,8 +1,8 @@
 """Double opt-in and unsubscribing for all email to guests.
 
 Anyone can type any address, so a guest's address gets one request for consent, without user-supplied text, and nothing
-else until its owner confirms. A *subscription* covers one checkout, or one guest in one goal room. The notification
-scheduler enforces its state when it sends.
+else until its owner confirms. A *subscription* covers one checkout, one report, or one guest in one goal room. The
+notification scheduler enforces its state when it sends.
 """
 
 from __future__ import annotations

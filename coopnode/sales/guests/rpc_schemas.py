@@ -52,13 +52,14 @@ class BlockGuests(RpcRequest[GuestSettingsView], tag="guest.block"):
 
 
 class ErasedGuestData(Struct):
-    """The numbers of checkouts and goal rooms from which a guest was erased."""
+    """The numbers of checkouts, goal rooms and reports from which a guest was erased."""
 
     checkouts: int
     rooms: int
+    reports: int
 
 
 class EraseGuestData(RpcRequest[ErasedGuestData], tag="guest.erase"):
-    """Erase the checkouts and goal rooms for which a guest entered this email address on this site."""
+    """Erase the checkouts, goal rooms and reports for which a guest entered this email address on this site."""
 
     email: str

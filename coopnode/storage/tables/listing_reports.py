@@ -54,7 +54,9 @@ class ListingReportTable:
     def list_open(self, member_id: bytes | None = None) -> list[ReportRow]:
         """Return all open reports, or those about one seller."""
         sql = "SELECT * FROM listing_reports WHERE decided_ms IS NULL"
-        rows = self._db.execute(sql) if member_id is None else self._db.execute(f"{sql} AND member_id = ?", (member_id,))
+        rows = (
+            self._db.execute(sql) if member_id is None else self._db.execute(f"{sql} AND member_id = ?", (member_id,))
+        )
         return [ReportRow(*row) for row in rows]
 
     def list_emails(self) -> list[tuple[bytes, str]]:

@@ -367,6 +367,12 @@ def get_flash_message(key: str) -> str:
     """Return the flash message for a key from the URL. Text from the URL itself is never shown."""
     _ = i18n._
     return {
+        "hidden": _("Hidden on your site. The seller and all members can see the reason."),
+        "hidden_unpublished": _(
+            "Hidden on your site. The other members will be told as soon as your node can publish."
+        ),
+        "unhidden": _("You no longer hide this."),
+        "report_dismissed": _("Report dismissed."),
         "guest_erased": _("The guest's data has been deleted."),
         "saved": _("Saved. The change is now visible to buyers."),
         "discount_saved": _("Saved. The discount is visible to members only."),

@@ -9,7 +9,6 @@ from aiohttp import web
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.moderation import decisions, reports
 from coopnode.moderation.rpc_schemas import (
@@ -52,7 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "page": page,
                 "page_size": PAGE_SIZE,
                 "submitted": form,
-                "errors": {} if error is None else {"": translate_message(error)},
+                "errors": {} if error is None else {"": error.message},
             }
 
         return await admin.render_page(request, "admin/moderation.html", build, status=error.status if error else 200)
@@ -73,7 +72,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             members = catalog.list_members(include_hidden=True)
             return {
                 "form": {"days": "180", **form},
-                "errors": {} if error is None else {error.field: translate_message(error)},
+                "errors": {} if error is None else {error.field: error.message},
                 "members": [(member["member"], member["name"]) for member in members],
                 "hold_days": HOLD_DAYS,
                 "is_steward": holds.is_steward(node.context.require_membership().roster, node.context.member_id),

@@ -56,14 +56,14 @@ class CheckoutService:
         self._checkout_quota = GuestQuota(
             node,
             lambda tx, since_ms: tx.orders.count_guest_checkouts(since_ms),
-            Message("This site does not accept guest orders. Try another member's site."),
             Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept."),
+            disabled=Message("This site does not accept guest orders. Try another member's site."),
         )
         self._room_quota = GuestQuota(
             node,
             lambda tx, since_ms: tx.goal_rooms.count_guest_rooms(since_ms),
-            Message("Guests cannot open goal rooms on this site. Try another member's site."),
             Message("Too many requests in the last hour. Try again later."),
+            disabled=Message("Guests cannot open goal rooms on this site. Try another member's site."),
         )
         self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
 

@@ -24,9 +24,19 @@ class GuestQuota:
     """The hourly quota of one feature, for each client and, by the setting `guest_checkouts_per_hour`, for the node."""
 
     def __init__(
-        self, node: NodeRuntime, count_since: Callable[[Transaction, int], int], disabled: Message, exceeded: Message
+        self,
+        node: NodeRuntime,
+        count_since: Callable[[Transaction, int], int],
+        exceeded: Message,
+        *,
+        disabled: Message | None = None,
+        node_limit: int = 0,
     ) -> None:
-        """*count_since* returns the uses of the feature since a time in ms. The messages are those of the errors."""
+        """*count_since* returns the uses of the feature since a time in ms. The messages are those of the errors.
+
+        A feature that the setting must not turn off has its own *node_limit* instead of a *disabled* message.
+        """
+        self._node_limit = node_limit
         self._node = node
         self._count_since = count_since
         self._disabled, self._exceeded = disabled, exceeded
@@ -35,8 +45,8 @@ class GuestQuota:
     async def acquire(self, request: web.Request) -> None:
         """Count one use. Raises NodeError with status 404 if guests are disabled, or 429 if a limit is reached."""
         context = self._node.context
-        node_limit = context.config.guest_checkouts_per_hour
-        if not node_limit:
+        node_limit = self._node_limit or context.config.guest_checkouts_per_hour
+        if not node_limit and self._disabled is not None:
             raise NodeError(self._disabled, status=404, code="no_guests")
         used = await self._node.read(self._count_since, context.env.now_ms() - HOUR_MS)
         if used >= node_limit or not self._admit_client(request, is_busy=2 * used >= node_limit):

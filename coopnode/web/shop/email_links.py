@@ -14,6 +14,7 @@ from coopnode.catalog.queries import CatalogCache
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.goal_rooms import guest_links
+from coopnode.moderation import reports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailLinkPurpose, EmailSubscription
@@ -44,7 +45,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return await render(request, purpose)
 
     async def follow_link(request: web.Request) -> web.Response:
-        """Unsubscribe, or confirm the address and redirect to the order or room."""
+        """Unsubscribe, or confirm the address and redirect to the order, room or report."""
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
             return mark_no_store(see_other(await node.write(_confirm, node.context, subscription)))
@@ -63,11 +64,13 @@ def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscript
 
 
 def _get_private_path(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
-    """Return the path of the order or room that a subscription is about. Raises NotFoundError."""
+    """Return the path of the order, room or report that a subscription is about. Raises NotFoundError."""
     subscription_id = subscription.subscription_id
     if tx.email_subscriptions.get_consent(subscription_id) is not EmailConsent.NONE:
         if token := order_notifications.get_access_token(tx, context, subscription_id):
             return f"/order/{token}"
         if token := guest_links.get_subscriber_token(tx, context, subscription_id):
             return f"/room/{token}"
+        if tx.listing_reports.get(subscription_id) is not None:
+            return f"/report/{reports.make_token(context, subscription_id)}"
     raise NotFoundError("This link is invalid or has expired.")

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import Message, translate_message
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.moderation import reports
@@ -32,7 +32,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     """Return the report routes."""
     exceeded = Message("Too many requests in the last hour. Try again later.")
     quota = GuestQuota(
-        node, lambda tx, since_ms: tx.listing_reports.count_since(since_ms), exceeded, exceeded, MAX_REPORTS_PER_HOUR
+        node, lambda tx, since_ms: tx.listing_reports.count_since(since_ms), exceeded, node_limit=MAX_REPORTS_PER_HOUR
     )
 
     async def find_listing(fields: Form) -> Json:
@@ -66,7 +66,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             await quota.acquire(request)
             token = await node.write(reports.submit_report, node.context, draft)
         except NodeError as error:
-            values = {"listing": listing, "form": form, "errors": {error.field: translate_message(error)}}
+            values = {"listing": listing, "form": form, "errors": {error.field: error.message}}
             return await render(request, "shop/new_report.html", values, error.status)
         return mark_no_store(see_other(f"{PATH}/{token}"))
 

@@ -25,6 +25,7 @@ from coopnode.web.shop import (
     legal_pages,
     members,
     orders,
+    reports,
     storefronts,
     trips,
 )
@@ -53,6 +54,7 @@ def create_routes(
     yield from orders.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)
     yield from email_links.create_routes(node, cache)
+    yield from reports.create_routes(node, cache)
     yield from members.create_routes(node, cache)
     yield from storefronts.create_routes(node, cache)
     yield from governance.create_routes(node, cache)

@@ -35,7 +35,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def get_robots_txt(_: web.Request) -> web.Response:
         """Return robots.txt."""
         disallowed = "".join(
-            f"Disallow: {path}\n" for path in ("/api/", "/coop/", "/cart", "/order/", "/room/", "/email/", "/calendar/")
+            f"Disallow: {path}\n"
+            for path in ("/api/", "/coop/", "/cart", "/order/", "/room/", "/report", "/email/", "/calendar/")
         )
         text = f"User-agent: *\n{disallowed}\nSitemap: {get_site_url(node)}/sitemap.xml\n"
         return web.Response(text=text, content_type="text/plain")

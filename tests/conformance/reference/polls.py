@@ -104,7 +104,7 @@ def draw_lots(state: ReferenceState, options: int) -> list[int]:
 
 def get_period(proposal: dict[str, Any], rule: list[Any], earliest: int) -> tuple[int, int]:
     if proposal["effect"]["kind"] == "hold":
-        return earliest, earliest + rule[1]
+        return earliest, earliest + max(rule[1], min(proposal["window_ms"], DAY))
     opens = earliest
     if proposal["effect"]["kind"] != "appeal" and proposal.get("opens_ms", 0) > earliest:
         opens = min(proposal["opens_ms"], earliest + 90 * DAY)

@@ -22,7 +22,7 @@ POLL = replace(make_poll(make_proposal(HOLD), IN_OFFICE), extension_ms=0)
 
 
 def make_opening(by: str = "anna", opens_ms: int = 0, **changes: Any) -> ActionFields:
-    dates = {"opens_ms": opens_ms, "closes_ms": 2 * opens_ms} if opens_ms else {}
+    dates = {"opens_ms": opens_ms, "window_ms": 50 * DAY_MS} if opens_ms else {}
     return {"kind": "open", "proposal": make_proposal(HOLD | changes, by, **dates), "seconds": []}
 
 
@@ -37,7 +37,7 @@ def build_placement_vectors() -> list[Vector]:
     seconded, listing = IN_OFFICE.with_policy(seconders=2), make_opening(sku="A", fingerprints=[bytes(8)])
     add("hold on a member", "applies at once, without seconds", "ok", make_opening(), fixture=seconded)
     add("hold on a listing", "with a fingerprint", "ok", listing)
-    add("hold with dates", "which are ignored", "ok", make_opening(opens_ms=AT_MS + 50 * DAY_MS))
+    add("hold with dates", "the vote is not put off", "ok", make_opening(opens_ms=AT_MS + 50 * DAY_MS))
     add("hold by another member", "not a steward", "not_entitled", make_opening("cleo"))
     add("holds turned off", "hold_ms is 0", "not_entitled", make_opening(), fixture=IN_OFFICE.with_policy(hold_ms=0))
     add("hold proposed", "anybody can, without an interim hold", "ok", make_opening("cleo", interim=False))

@@ -40,6 +40,48 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/catalog/visibility.py",
+        (
+            'return not is_barred and "" not in self._skus.get(member_id, ())',
+            "return not is_barred",
+            "unit/web/test_moderation.py::test_hiding_empties_a_running_site_and_can_be_undone",
+        ),
+        (
+            "if not fingerprints or listing is None:",
+            "if True:",
+            "unit/web/test_moderation.py::test_no_public_route_shows_what_is_moderated",
+        ),
+        (
+            "max(context.env.now_ms(), roster.time_ms)",
+            "roster.time_ms",
+            "unit/web/test_moderation.py::test_unconfirmed_hold_lapses_without_a_block",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/services/listing_lookup.py",
+        (
+            "if visibility.shows_encoded(",
+            "if True or visibility.shows_encoded(",
+            "unit/p2p/test_query_forwarding.py::test_forwarded_results_omit_what_this_site_hides",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/holds.py",
+        (
+            "if end_ms <= state.time_ms:",
+            "if False:",
+            "unit/protocol/governance/test_holds.py::test_stewards_taking_turns_cannot_renew_a_hold",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/shop/reports.py",
+        (
+            "await quota.acquire(request)",
+            "pass",
+            "unit/web/test_moderation.py::test_reports_are_validated_limited_and_expire",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/templates/shop/proposal.html",
         (
             "{% if is_logged_in %}{{ liveness_macros",

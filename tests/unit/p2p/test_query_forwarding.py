@@ -17,8 +17,9 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from coopnode.catalog.visibility import CatalogVisibility
 from coopnode.catalog.proofs import RecordProver
+from coopnode.catalog.visibility import CatalogVisibility
+from coopnode.moderation.rpc_schemas import HideTarget
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p import query_forwarding
 from coopnode.p2p.peer_client import PeerClient
@@ -114,6 +115,19 @@ async def test_light_node_forwards_search(tmp_path: Path) -> None:
         _, local_result = await get(bert, "/api/v1/listings", q="nails", local_only=1)
         assert (local_result["total"], local_result["upstream"]) == (0, None)
         assert "Showing only the products stored" in local_result["note"]
+
+
+async def test_forwarded_results_omit_what_this_site_hides(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (_, anna, bert, _):
+        seller = anna.context.member_id.hex()
+        product_id = (await get(bert, "/api/v1/products", q="hammer"))[1]["products"][0]["id"]
+        paths = ["/?q=", "/api/v1/listings", "/api/v1/products", "/api/v1/proved/listings"]
+        paths += [f"/product/{product_id}", f"/listing/{seller}/H-1", f"/api/v1/proof/listing/{seller}/H-1"]
+        assert [path for path in paths if "Claw" in str(await get(bert, path))] == paths
+        await bert.node.execute(HideTarget(seller, "Recalled", "H-1"))
+        assert [path for path in paths if "Claw" in str(await get(bert, path))] == []
+        assert (await get(bert, f"/listing/{seller}/H-1"))[0] == 404
+        assert "Claw" in str(await get(anna, "/api/v1/listings"))
 
 
 async def test_light_node_forwards_product_comparison(tmp_path: Path) -> None:
@@ -257,7 +271,9 @@ class ForgedResponse:
 
 
 def get_proved_rows(live_node: LiveNode, author: LiveNode, sku: str) -> list[ProvedRecord]:
-    rows = live_node.context.database.read(lambda tx: RecordProver(tx, CatalogVisibility(None)).prove_listing(author.context.member_id, sku))
+    rows = live_node.context.database.read(
+        lambda tx: RecordProver(tx, CatalogVisibility(None)).prove_listing(author.context.member_id, sku)
+    )
     assert rows is not None
     return rows
 

@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.catalog.search_service import SearchService
 from coopnode.inventory.rpc_schemas import SetStock
+from coopnode.moderation.rpc_schemas import HideTarget
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
@@ -23,7 +24,9 @@ PATHS = (
 @pytest.fixture
 async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     coop = LocalCoop(tmp_path)
-    (anna,) = coop.create("Anna")
+    anna, bert = coop.create("Anna", "Bert")
+    bert.publish_records([listing_record("k", "Knife")])
+    coop.sync()
     anna.publish_records(
         [
             listing_record("a", "Claw hammer", price_minor=500, currency="EUR"),
@@ -73,6 +76,9 @@ async def test_worker_sees_every_change(node: RunningNode) -> None:
     for query, total in {"in_stock=1": 0, "q=saw": 1}.items():
         while await count_products(query) != total:
             pass
+    assert await count_products("q=knife") == 1
+    await node.perform(rpc(HideTarget), member="Bert", sku="k", reason="Recalled")
+    assert await count_products("q=knife") == 0
 
 
 async def test_dead_worker_is_replaced_without_failed_requests(node: RunningNode) -> None:
