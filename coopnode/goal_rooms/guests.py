@@ -90,7 +90,7 @@ def erase_room_guest(
     """Erase one guest of a room; see `erasure.erase_guest`. Raises NotFoundError or InvalidInputError."""
     hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
     erasure.erase_guest(mailbox, bytes.fromhex(hosted.room), hosted.seat)
-    return ErasedGuestData(checkouts=0, rooms=1), mailbox.post_commit
+    return ErasedGuestData(checkouts=0, rooms=1, reports=0), mailbox.post_commit
 
 
 def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[None, PostCommit]:

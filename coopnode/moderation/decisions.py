@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from itertools import islice
+from itertools import chain, islice
+from typing import NamedTuple
 
 from coopnode.catalog import visibility
 from coopnode.catalog.queries import CatalogReader
@@ -142,6 +143,25 @@ def get_moderation_log(tx: Transaction, context: NodeContext, _request: GetModer
         ),
         is_steward=holds.is_steward(roster, context.member_id),
         is_complete=context.scope.replica is not ReplicaMode.LIGHT,
+    )
+
+
+class ModerationTasks(NamedTuple):
+    """What the dashboard tells an operator about moderation."""
+
+    open_reports: int
+    is_affected: bool
+    """Whether a hold or another site's decision currently concerns this member's own catalog."""
+
+
+def get_tasks(tx: Transaction, context: NodeContext) -> ModerationTasks:
+    """Return what needs the operator's attention."""
+    targets = chain(
+        (hold.target for hold in visibility.get_holds_in_force(context).values()),
+        (record.target for _site_id, record in _iter_records(tx, context) if not record.ended_ms),
+    )
+    return ModerationTasks(
+        tx.listing_reports.count()[1], any(target.member_id == context.member_id for target in targets)
     )
 
 

@@ -208,6 +208,8 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
     order = await test_invoices.create_order(shop)
     await test_invoices.apply_order_action(shop, order, "invoice", lines=[[0, 6]])
     invoice = await test_invoices.latest_document_number(shop, order, "invoice")
+    fields = {"member": me, "sku": "lamp", "category": "unsafe", "explanation": "It gets hot.", "good_faith": "1"}
+    report = await shop.request("POST", "/report", data=fields)
     return {
         "front": "/",
         "search": "/?q=cable&explain=1",
@@ -242,6 +244,11 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-taxes": "/admin/taxes",
         "own-places": "/admin/places",
         "admin-guests": "/admin/guests",
+        "new-report": f"/report?member={me}&sku=lamp",
+        "report": report.headers["Location"],
+        "admin-moderation": "/admin/moderation",
+        "admin-moderation-form": "/admin/moderation/new",
+        "admin-moderation-log": "/admin/moderation/log",
         "own-discounts": "/admin/discounts",
         "own-treasury": "/admin/treasury",
         "own-statement": "/admin/treasury/statement",

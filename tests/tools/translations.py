@@ -33,6 +33,7 @@ MESSAGE_SOURCES = tuple(
         "goal_rooms",
         "governance",
         "inventory",
+        "moderation",
         "node",
         "p2p/join.py",
         "p2p/reachability",

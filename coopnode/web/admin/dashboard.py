@@ -17,6 +17,7 @@ from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.views import GovernanceView
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.rpc_schemas import ListInventory
+from coopnode.moderation import decisions
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
@@ -56,6 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             rooms = room_operations.list_rooms(tx, node.context, ListRooms()).rooms
             return {
                 "shop": shop,
+                "moderation": decisions.get_tasks(tx, node.context),
                 "orders": order_operations.list_orders(
                     tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
                 ),

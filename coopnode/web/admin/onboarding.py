@@ -56,7 +56,7 @@ def get_checklist(
         return {}
     context = node.context
     return {
-        "products": catalog.get_member(context.member_id)["listings"] > 0,
+        "products": catalog.get_member(context.member_id, include_hidden=True)["listings"] > 0,
         "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods),
         "payment": bool(load_payment_methods(tx)),
         "invoices": not list_missing_settings(get_issuer(tx, context, load_invoice_settings(tx))),

@@ -22,7 +22,7 @@ POLL = replace(make_poll(make_proposal(HOLD), IN_OFFICE), extension_ms=0)
 
 
 def make_opening(by: str = "anna", opens_ms: int = 0, **changes: Any) -> ActionFields:
-    dates = {"opens_ms": opens_ms, "window_ms": 50 * DAY_MS} if opens_ms else {}
+    dates: dict[str, Any] = {"opens_ms": opens_ms, "window_ms": 50 * DAY_MS} if opens_ms else {}
     return {"kind": "open", "proposal": make_proposal(HOLD | changes, by, **dates), "seconds": []}
 
 

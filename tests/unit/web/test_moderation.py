@@ -321,6 +321,7 @@ async def test_existing_order_and_own_profile_survive_a_hold(market: InMemoryCoo
         admin = await log_in_admin(node)
         assert KNIFE["title"] in (await node.get(order_path)).text
         assert "Since 1912" in (await admin.get("/admin/profile")).text
+        assert "Listings of yours are hidden" in (await admin.get("/admin")).text
         assert "On hold, awaiting vote" in (await admin.get("/admin/moderation")).text
 
 
@@ -357,6 +358,7 @@ async def test_report_reaches_the_operator_and_the_decision_reaches_the_reporter
         assert confirmed.headers["Location"] == path
 
         admin = await log_in_admin(node)
+        assert "2 reports from buyers await" in (await admin.get("/admin")).text
         assert "Recalled in May" in parse_page(await admin.get("/admin/moderation")).text
         assert (await admin.post_form("/admin/moderation/hide", member=bert, sku="K-1", reason="")).status == 400
         await admin.post_form("/admin/moderation/hide", member=bert, sku="K-1", reason="Safety notice 17")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from coopnode.protocol.errors import RejectionReason
@@ -16,7 +18,7 @@ def harness() -> CoopHarness:
     """A co-op of four whose first two members are stewards."""
     coop = make_coop(4)
     for member in coop.members[:2]:
-        fields = {"office": "steward", "candidates": [member.member_id], "term_ms": 999 * DAY_MS}
+        fields: dict[str, Any] = {"office": "steward", "candidates": [member.member_id], "term_ms": 999 * DAY_MS}
         poll = coop.open_poll("elect", method="approval", options=["Steward"], **fields)
         while poll.poll_id in coop.state.polls:
             coop.count_poll(poll, [[0]] * 4)
