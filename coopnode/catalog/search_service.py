@@ -121,7 +121,7 @@ def search_listings(
     tx: Transaction, context: NodeContext, indexer: SearchIndexer, text: str, limit: int, offset: int
 ) -> ListingHits:
     """Return the shown listings that match *text*, not grouped by product. Raises CorruptIndexError."""
-    return indexer.index.search(text, limit, offset, _build_exclusions(tx, context))
+    return indexer.search(text, limit, offset, _build_exclusions(tx, context))
 
 
 def _build_exclusions(tx: Transaction, context: NodeContext) -> RankingContext:

@@ -22,6 +22,7 @@ from typing import Any
 
 from coopnode.catalog.search.documents import hash_listing
 from coopnode.catalog.search.index import CorruptIndexError, ListingHits, SearchIndex
+from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, run_steps
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import StreamId
@@ -128,9 +129,9 @@ class SearchIndexer:
         """Whether startup indexing has finished and the index is following new changes."""
         return self._sellers_loaded and not self._is_broken
 
-    def search(self, text: str, limit: int, offset: int) -> ListingHits:
-        """Search the index. Thread-safe."""
-        return self.index.search(text, limit, offset)
+    def search(self, text: str, limit: int, offset: int, exclusions: RankingContext | None = None) -> ListingHits:
+        """Search the index. Thread-safe. For buyers, use `search_service.search_listings`, which applies moderation."""
+        return self.index.search(text, limit, offset, exclusions)
 
     async def _run(self) -> None:
         assert self._run_on_writer is not None
