@@ -30,6 +30,8 @@ class PostCommit:
     """Whether sales must be reported to the systems that listings were imported from."""
     has_payment_tasks: bool = False
     """Whether orders are waiting to be checked with the payment provider."""
+    has_webhooks: bool = False
+    """Whether webhook deliveries are waiting to be sent."""
     recovery_requests: list[tuple[bytes, int]] = field(default_factory=list)
     """(member ID, since_ms) for restored members that request their messages again."""
 
@@ -43,4 +45,5 @@ class PostCommit:
         self.has_outgoing_messages = self.has_outgoing_messages or other.has_outgoing_messages
         self.has_sales_to_report = self.has_sales_to_report or other.has_sales_to_report
         self.has_payment_tasks = self.has_payment_tasks or other.has_payment_tasks
+        self.has_webhooks = self.has_webhooks or other.has_webhooks
         self.recovery_requests.extend(other.recovery_requests)

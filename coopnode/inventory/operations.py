@@ -73,7 +73,7 @@ def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> t
 
 def remove_listing(tx: Transaction, context: NodeContext, request: RemoveListing) -> tuple[ListingChanged, PostCommit]:
     """Remove a listing and its stock from the catalog."""
-    _require_listing(tx, context, request.sku)
+    require_listing(tx, context, request.sku)
     queue_removal(tx, context, [request.sku])
     post_commit = context.publish(tx)
     return ListingChanged(get_publication_status(tx, context), request.sku), post_commit
@@ -99,7 +99,7 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
 
 def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInventoryItem) -> InventoryItemDetails:
     """Return one of the member's listings with its stock, including unpublished changes."""
-    key, value = _require_listing(tx, context, request.sku)
+    key, value = require_listing(tx, context, request.sku)
     listing = records.decode_record(LISTING, key, value)
     return InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=listing)
 
@@ -117,7 +117,9 @@ def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory
         raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
     if request.stock and request.stock not in STOCK_CONDITIONS:
         raise InvalidInputError("Unknown stock filter. Choose one of: {choices}.", choices=", ".join(STOCK_CONDITIONS))
-    inventory_filter = InventoryFilter(request.text, request.is_published, request.stock, request.category)
+    inventory_filter = InventoryFilter(
+        request.text, request.is_published, request.stock, request.category, request.after_sku
+    )
     limit, offset = max(0, request.limit), max(0, request.offset)
     keys = [sku.encode() for sku in tx.inventory.search(inventory_filter, request.sort, limit, offset)]
     items = [
@@ -175,7 +177,7 @@ def _find_listing(tx: Transaction, context: NodeContext, key: bytes) -> bytes | 
     return own_records.get_own_record(tx, context, LISTING, key) or tx.inventory.get_unpublished(key)
 
 
-def _require_listing(tx: Transaction, context: NodeContext, sku: str) -> tuple[bytes, bytes]:
+def require_listing(tx: Transaction, context: NodeContext, sku: str) -> tuple[bytes, bytes]:
     """Return a listing's key and encoded value. Raises NotFoundError."""
     key = _parse_listing_key(sku)
     value = _find_listing(tx, context, key)

@@ -80,6 +80,29 @@ class SetStock(RpcRequest[StockChanged], tag="stock.set"):
     available: bool | None = None
 
 
+class StockChange(Struct):
+    """A new stock level, or a change to the quantity. Exactly one of the optional fields is set."""
+
+    sku: str
+    quantity_milli: int | None = None
+    available: bool | None = None
+    delta_milli: int | None = None
+
+
+class StockBatchChanged(PublishResult):
+    """The resulting stock level of each product in a batch."""
+
+    levels: list[StockChange]
+
+
+class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
+    """Set or adjust the stock of several products: all of them, or none."""
+
+    changes: list[StockChange]
+    stop_at_zero: bool = False
+    """Set a quantity that would be negative to zero instead of failing."""
+
+
 class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
     """Create or replace a listing."""
 
@@ -115,6 +138,8 @@ class ListInventory(RpcRequest[InventoryPage], tag="stock.list"):
     """A path such as "Food > Flour". Includes subcategories."""
     sort: str = "sku"
     """One of sku, title, price and stock. -title, -price and -stock are descending."""
+    after_sku: str = ""
+    """Only listings whose SKU sorts after this one, for cursor pagination."""
 
 
 class ProductVariants(Struct):

@@ -18,6 +18,7 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
+from coopnode.storage.tables.api_tokens import ApiTokenTable
 from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.bank_transactions import BankTransactionTable
 from coopnode.storage.tables.blocks import BlockTable
@@ -27,6 +28,7 @@ from coopnode.storage.tables.feeds import FeedTable
 from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
 from coopnode.storage.tables.inventory import InventoryTable
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 from coopnode.storage.tables.listing_reports import ListingReportTable
 from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
@@ -47,6 +49,7 @@ from coopnode.storage.tables.shopping import ShoppingTable
 from coopnode.storage.tables.storefronts import StorefrontTable
 from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.storage.tables.users import UserTable
+from coopnode.storage.tables.webhooks import WebhookTable
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
 P = ParamSpec("P")
@@ -109,6 +112,9 @@ class Transaction:
     messages: MessageTable
     relay: RelayTable
     orders: OrderTable
+    issued_invoices: IssuedInvoiceTable
+    api_tokens: ApiTokenTable
+    webhooks: WebhookTable
     payment_tasks: PaymentTaskTable
     bank_transactions: BankTransactionTable
     treasury_sales: TreasurySaleTable
@@ -299,6 +305,9 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         MessageTable(connection),
         RelayTable(connection),
         OrderTable(connection),
+        IssuedInvoiceTable(connection),
+        ApiTokenTable(connection),
+        WebhookTable(connection),
         PaymentTaskTable(connection),
         BankTransactionTable(connection),
         TreasurySaleTable(connection),

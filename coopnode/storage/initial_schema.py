@@ -438,6 +438,7 @@ CREATE TABLE orders (
     payment_status TEXT NOT NULL DEFAULT '',
     payment_due_ms INTEGER,
     payment_reference TEXT NOT NULL DEFAULT '',
+    own_event_count INTEGER NOT NULL DEFAULT 0,
     search_text TEXT NOT NULL DEFAULT '',
     PRIMARY KEY (thread, side)
 ) STRICT;
@@ -452,6 +453,67 @@ CREATE INDEX orders_by_cart ON orders (cart_id);
 CREATE INDEX orders_by_number ON orders (number);
 CREATE INDEX orders_by_payment_reference ON orders (payment_reference);
 CREATE INDEX orders_needing_action ON orders (side) WHERE next_action <> '';
+
+-- The invoices and credit notes of this member's sales.
+CREATE TABLE issued_invoices (
+    kind TEXT NOT NULL,
+    number TEXT NOT NULL,
+    thread BLOB NOT NULL,
+    order_number TEXT NOT NULL,
+    issued_ms INTEGER NOT NULL,
+    due_ms INTEGER,
+    total_minor INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    PRIMARY KEY (issued_ms, number, kind)
+) STRICT, WITHOUT ROWID;
+
+-- Bearer tokens for the admin API.
+CREATE TABLE api_tokens (
+    token_hash BLOB PRIMARY KEY,
+    name TEXT NOT NULL,
+    scopes TEXT NOT NULL,
+    created_at_ms INTEGER NOT NULL,
+    expires_at_ms INTEGER,
+    last_used_ms INTEGER
+) STRICT, WITHOUT ROWID;
+CREATE UNIQUE INDEX api_tokens_by_name ON api_tokens (name);
+
+-- Admin API requests that must not take effect twice.
+CREATE TABLE idempotency_keys (
+    key_hash BLOB PRIMARY KEY,
+    request_hash BLOB NOT NULL,
+    created_at_ms INTEGER NOT NULL,
+    response BLOB
+) STRICT;
+CREATE INDEX idempotency_keys_by_age ON idempotency_keys (created_at_ms);
+
+-- Where outbound webhooks go.
+CREATE TABLE webhook_endpoints (
+    name TEXT PRIMARY KEY,
+    url TEXT NOT NULL,
+    events TEXT NOT NULL,
+    is_paused INTEGER NOT NULL,
+    secret BLOB NOT NULL,
+    previous_secret BLOB,
+    previous_until_ms INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- The queue and log of outbound webhooks.
+CREATE TABLE webhook_deliveries (
+    endpoint TEXT NOT NULL,
+    event_id TEXT NOT NULL,
+    event_type TEXT NOT NULL,
+    created_at_ms INTEGER NOT NULL,
+    thread BLOB,
+    data TEXT NOT NULL,
+    next_attempt_ms INTEGER,
+    attempts INTEGER NOT NULL,
+    last_attempt_ms INTEGER,
+    response_status INTEGER,
+    error TEXT NOT NULL,
+    PRIMARY KEY (endpoint, event_id)
+) STRICT;
+CREATE INDEX webhook_deliveries_due ON webhook_deliveries (endpoint, next_attempt_ms);
 
 -- Stock reserved for quotes and orders.
 CREATE TABLE stock_reservations (

@@ -27,6 +27,7 @@ from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.orders import (
     buyer_automation,
     commissions,
+    integration_events,
     loading,
     notifications,
     reservations,
@@ -182,6 +183,8 @@ def _index_order(
         0 if previous is None else previous.notified_count,
         checkout_id=checkout_id,
     )
+    if side is OrderSide.SELLER:
+        integration_events.publish_sale_events(mailbox, thread_id, order, previous)
     tx.orders.save(
         OrderRow(
             thread_id,
@@ -202,6 +205,7 @@ def _index_order(
             payment_status.get_payment_status(order),
             payment_status.get_due_ms(order),
             (order.quote or {}).get("payment_reference", ""),
+            own_event_count=sum(event.side is side for event in order.history),
         )
     )
     if side is OrderSide.BUYER and previous is not None and previous.status != order.status and checkout_id is not None:

@@ -273,7 +273,8 @@ def check_version(order: OrderState, expected_version: int | None) -> None:
     """Raise InvalidInputError if an order has changed since the user saw it. None skips the check."""
     if expected_version not in (None, views.get_order_version(order)):
         raise InvalidInputError(
-            "This order has changed since you viewed it. Nothing was done; review it and try again."
+            "This order has changed since you viewed it. Nothing was done; review it and try again.",
+            code="version_conflict",
         )
 
 

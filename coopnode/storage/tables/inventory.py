@@ -64,6 +64,7 @@ class InventoryFilter:
     """A key of `STOCK_CONDITIONS`. Only the default location counts."""
     category: str = ""
     """A category path, which includes its subcategories."""
+    after_sku: str = ""
 
 
 class InventoryTable:
@@ -208,6 +209,9 @@ def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
     if category := inventory_filter.category:
         conditions.append("(category = ? OR instr(category, ?) = 1)")
         values += [category, category + CATEGORY_SEPARATOR]
+    if inventory_filter.after_sku:
+        conditions.append("sku > ?")
+        values.append(inventory_filter.after_sku)
     for word in inventory_filter.text.casefold().split():
         conditions.append("instr(search_text, ?) > 0")
         values.append(word)

@@ -31,7 +31,7 @@ _UPDATABLE_COLUMNS = (
         "updated_at_ms",
     ),
     *("cart_id", "customer", "for_guest", "notified_count"),
-    *("payment_status", "payment_due_ms", "payment_reference", "search_text"),
+    *("payment_status", "payment_due_ms", "payment_reference", "own_event_count", "search_text"),
 )
 SORT_ORDERS = {
     "priority": "next_action = '', updated_at_ms DESC, thread",
@@ -75,6 +75,8 @@ class OrderRow:
     payment_due_ms: int | None = None
     """None unless money is owed by a certain date."""
     payment_reference: str = ""
+    own_event_count: int = 0
+    """Number of this side's own messages that have been checked for webhooks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +168,13 @@ class OrderTable:
                 order.for_guest,
                 order.notified_count,
             ),
-            *(order.payment_status, order.payment_due_ms, order.payment_reference, _build_search_text(order)),
+            *(
+                order.payment_status,
+                order.payment_due_ms,
+                order.payment_reference,
+                order.own_event_count,
+                _build_search_text(order),
+            ),
         )
         # Update in place, so that a cart's orders keep their rowid order.
         assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
@@ -198,6 +206,25 @@ class OrderTable:
         condition, values = _build_where(order_filter)
         sql = f"SELECT currency, count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY currency"
         return {currency: (int(count), int(total)) for currency, count, total in self._db.execute(sql, values)}
+
+    def list_changed(
+        self, order_filter: OrderFilter, updated_at_ms: int, thread_id: bytes, limit: int
+    ) -> list[OrderRow]:
+        """Return the matching orders that follow a position in the order of last update and ID."""
+        condition, values = _build_where(order_filter)
+        rows = self._db.execute(
+            f"SELECT * FROM orders WHERE {condition} AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
+            " ORDER BY updated_at_ms, thread LIMIT ?",
+            (*values, updated_at_ms, updated_at_ms, thread_id, limit),
+        )
+        return [_parse_row(row) for row in rows]
+
+    def get_sale_by_number(self, number: str) -> OrderRow | None:
+        """Return the sale with an order number, or None unless there is exactly one."""
+        rows = self._db.execute(
+            "SELECT * FROM orders WHERE number = ? AND side = 'seller' LIMIT 2", (number,)
+        ).fetchall()
+        return _parse_row(rows[0]) if len(rows) == 1 else None
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""

@@ -1,0 +1,40 @@
+"""An index of the invoices and credit notes that this member has issued. It can be rebuilt from the orders."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import astuple, dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class IssuedInvoiceRow:
+    """An invoice or credit note, without its parties."""
+
+    kind: str
+    number: str
+    thread_id: bytes
+    order_number: str
+    issued_ms: int
+    due_ms: int | None
+    total_minor: int
+    currency: str
+
+
+class IssuedInvoiceTable:
+    """Access to the `issued_invoices` table."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def add(self, invoice: IssuedInvoiceRow) -> None:
+        """Index a document, unless it is indexed already."""
+        self._db.execute("INSERT OR IGNORE INTO issued_invoices VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(invoice))
+
+    def list_after(self, issued_ms: int, number: str, kind: str, limit: int) -> list[IssuedInvoiceRow]:
+        """Return the documents that follow a position in the order of issue time, number and kind."""
+        rows = self._db.execute(
+            "SELECT * FROM issued_invoices WHERE (issued_ms, number, kind) > (?, ?, ?)"
+            " ORDER BY issued_ms, number, kind LIMIT ?",
+            (issued_ms, number, kind, limit),
+        )
+        return [IssuedInvoiceRow(*row) for row in rows]
