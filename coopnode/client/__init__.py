@@ -7,6 +7,8 @@ Needs no API key and no extra dependencies.
     client = ApiClient("http://127.0.0.1:8420")
     for product in client.search_products(ProductSearchRequest(q="hammer", price_to=2000)):
         print(product.listing.title, product.offers)
+
+Sellers manage their own products and orders with `coopnode.client.admin.AdminClient` and a token.
 """
 
 from coopnode.catalog.product_api_schemas import (

@@ -43,13 +43,7 @@ class HttpTransport:
     def post(self, endpoint: ApiEndpoint[ResponseT], payload: ApiRequest, **path_params: str) -> ResponseT:
         """Send a POST request with a JSON body and return the decoded response. Raises NodeError on failure."""
         assert endpoint.response_type is not None, f"{endpoint.name} has no JSON response type"
-        headers = {"Content-Type": "application/json"}
-        with closing(
-            self._open(self.build_url(endpoint, None, **path_params), headers, msgspec.json.encode(payload))
-        ) as response:
-            body = response.read()
-            if response.headers["Content-Encoding"] == "gzip":
-                body = zlib.decompress(body, wbits=31)
+        body = self.send("POST", self.build_url(endpoint, None, **path_params), {}, payload)
         return msgspec.json.decode(body, type=endpoint.response_type)
 
     def iter_pages(
@@ -100,13 +94,26 @@ class HttpTransport:
                 self._cache.popitem(last=False)
         return body, link
 
-    def _open(self, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
+    def send(self, method: str, url: str, headers: dict[str, str], payload: ApiRequest | None = None) -> bytes:
+        """Send an uncached request, with a JSON body if there is one, and return the response's body."""
+        body = None if payload is None else msgspec.json.encode(payload)
+        if body is not None:
+            headers = {**headers, "Content-Type": "application/json"}
+        with closing(self._open(url, headers, body, method)) as response:
+            content = response.read()
+            return zlib.decompress(content, wbits=31) if response.headers["Content-Encoding"] == "gzip" else content
+
+    def _open(
+        self, url: str, headers: dict[str, str], body: bytes | None = None, method: str = "GET"
+    ) -> http.client.HTTPResponse:
         """Send a request. Raises NodeError on an error response or a connection failure."""
         if not url.startswith(("http://", "https://")):
             raise NodeError(
                 "Invalid node URL '{url}': it must start with http:// or https://.", url=url, code="bad_input"
             )
-        request = urllib.request.Request(url, body, {"Accept-Encoding": "gzip", **headers})  # noqa: S310 - - scheme checked above
+        request = urllib.request.Request(url, body, {"Accept-Encoding": "gzip"}, method=method)  # noqa: S310 - scheme checked above
+        for name, value in headers.items():
+            request.add_unredirected_header(name, value)  # a redirect must not take a token to another host
         try:
             response = urllib.request.urlopen(request, timeout=self._timeout_s)  # noqa: S310
         except urllib.error.HTTPError as error:

@@ -133,14 +133,6 @@ class NodeConfig:
     smtp_password: str = define_setting(
         "", SettingSection.EMAIL, Message("SMTP password"), editor=SettingEditor.TENANT, is_live=True, is_secret=True
     )
-    webhook_url: str = define_setting(
-        "",
-        SettingSection.EMAIL,
-        Message("Webhook URL"),
-        Message("Webhook for notifications about open polls and orders."),
-        editor=SettingEditor.TERMINAL,
-        is_live=True,
-    )
 
     public_url: str = define_setting(
         "",
@@ -238,6 +230,14 @@ class NodeConfig:
         Message("0 for no limit."),
         can_lock_out=True,
         bounds=(0, MAX_REQUESTS_PER_MINUTE),
+    )
+    api_requests_per_minute: int = define_setting(
+        600,
+        SettingSection.NETWORK,
+        Message("Requests per minute and API token"),
+        Message("0 for no limit."),
+        bounds=(0, MAX_REQUESTS_PER_MINUTE),
+        is_live=True,
     )
     trusted_proxies: tuple[str, ...] = define_setting(
         (),
@@ -511,7 +511,7 @@ def validate_config(path: Path, config: NodeConfig) -> None:
             "{setting} must begin with postgresql://, or be empty to use SQLite in the data directory.",
             setting=_describe_source(path, "database_url"),
         )
-    for name in ("public_url", "webhook_url", "geocoder_url", "map_tile_url", "routing_server_url", "hosted_by"):
+    for name in ("public_url", "geocoder_url", "map_tile_url", "routing_server_url", "hosted_by"):
         url = getattr(config, name)
         if url and not _is_web_url(url):
             raise NodeError(

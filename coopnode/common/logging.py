@@ -28,6 +28,8 @@ _SECRET_PATH = re.compile(
     r"(/(?:orders?|rooms?|report|email|login|setup/link|calendar|webhooks|accept)/)(?!{)[^\s'\"<>),]+"
 )
 """Paths that contain access tokens. Route templates, which have a brace there, are not matched."""
+_SECRET_TOKEN = re.compile(r"\b(coopnode_(?=[0-9a-f]{64})|whsec_)[0-9A-Za-z+/=]+")
+"""API tokens and webhook secrets."""
 _QUOTED = re.compile(r"(['\"]).*['\"]", re.DOTALL)
 
 
@@ -71,9 +73,10 @@ def configure_logging(log_format: str, level: str) -> None:
 
 
 def redact_text(text: str) -> str:
-    """Remove email addresses and URL paths from text, and truncate it."""
+    """Remove email addresses, tokens and URL paths from text, and truncate it."""
     if "/" in text:
         text = _SECRET_PATH.sub(rf"\1{_ELLIPSIS}", _URL.sub(rf"\1\2/{_ELLIPSIS}", text))
+    text = _SECRET_TOKEN.sub(rf"\1{_ELLIPSIS}", text)
     if "@" in text:
         text = _EMAIL.sub(f"{_ELLIPSIS}@{_ELLIPSIS}", text)
     return text if len(text) <= MAX_MESSAGE_LENGTH else text[:MAX_MESSAGE_LENGTH] + _ELLIPSIS

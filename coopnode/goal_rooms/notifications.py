@@ -195,7 +195,7 @@ def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: I
     notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
     consent = mailbox.tx.email_subscriptions.get_consent(guest_links.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(
-        mailbox.context.config, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
+        mailbox, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
     )
     if seat != MEMBER_SEAT:
         channels |= {DeliveryChannel.WEB}  # Otherwise an absent guest would get an email for every message.

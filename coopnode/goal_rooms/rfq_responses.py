@@ -305,9 +305,9 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     )
     if previous is None and requester_id == mailbox.context.member_id:
         # The admin pages list all open responses, so there is no seen state to track.
-        channels = order_notifications.get_notification_channels(
-            mailbox.context.config, is_guest=False, has_email=False
-        ) - {DeliveryChannel.WEB}
+        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
+            DeliveryChannel.WEB
+        }
         mailbox.tx.notifications.add(
             thread_id, NOTIFICATION_SCOPE, NOTIFICATION_KIND, mailbox.context.env.now_ms(), channels
         )

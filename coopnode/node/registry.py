@@ -22,7 +22,8 @@ from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
 from coopnode.governance.members import operations as member_operations
 from coopnode.governance.procedure import operations as procedure_operations
-from coopnode.inventory import bulk_actions, reorder
+from coopnode.integrations import tokens, webhooks
+from coopnode.inventory import bulk_actions, reorder, stock
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.feeds import operations as feed_operations
@@ -88,6 +89,9 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *reorder.OPERATIONS,
         *moderation_decisions.OPERATIONS,
         *listing_reports.OPERATIONS,
+        *stock.OPERATIONS,
+        *tokens.OPERATIONS,
+        *webhooks.OPERATIONS,
         *node_operations.OPERATIONS,
         *succession_operations.OPERATIONS,
         *discount_operations.OPERATIONS,

@@ -36,6 +36,7 @@ from coopnode.node.https.manager import CertificateManager
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
+from coopnode.node.webhook_dispatcher import WebhookDispatcher
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
@@ -106,6 +107,7 @@ class NodeRuntime:
         self.feeds = FeedScheduler(self)
         self.stripe = StripeReconciler(self)
         self.geocoder = Geocoder(context.env)
+        self.webhooks = WebhookDispatcher(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.reachability = ReachabilityService(self, self.delivery_loop.announce)
@@ -152,6 +154,7 @@ class NodeRuntime:
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("feeds", self.feeds.run_forever),
             ("stripe", self.stripe.run_forever),
+            ("webhooks", self.webhooks.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             ("periodic-tasks", partial(periodic_tasks.run_periodic_tasks, self)),
@@ -262,6 +265,8 @@ class NodeRuntime:
             self.feeds.wake()
         if post_commit.has_payment_tasks:
             self.stripe.wake()
+        if post_commit.has_webhooks:
+            self.webhooks.wake()
         if post_commit.recovery_requests:
             await self.run_action(
                 lambda tx: (None, recovery.serve_recovery_requests(tx, self.context, post_commit.recovery_requests))

@@ -35,11 +35,13 @@ from coopnode.web.api import (
     governance,
     peer_messages,
     products,
+    reference,
     storefronts,
     streams,
     webhooks,
 )
 from coopnode.web.api import shopping as shopping_api
+from coopnode.web.api.admin import server as admin_api
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
 from coopnode.web.middleware import response_cache, responses
@@ -127,6 +129,8 @@ def create_app(
     app.router.add_routes(list(storefronts.create_routes(node, cache)))
     app.router.add_routes(list(streams.create_routes(node, cache)))
     app.router.add_routes(list(governance.create_routes(node, cache)))
+    app.router.add_routes(list(admin_api.create_routes(node)))
+    app.router.add_routes(reference.create_routes(node, cache))
     app.router.add_routes(list(sitemap.create_routes(node, cache)))
     app.router.add_routes([*image_proxy.create_routes(node, cache), *tile_proxy.create_routes(node)])
     app.router.add_routes(list(routes.create_routes(node, cache, shopping, checkout)))

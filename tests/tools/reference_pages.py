@@ -8,8 +8,8 @@ from __future__ import annotations
 import inspect
 import json
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, cast
+from collections.abc import Iterator
+from typing import cast
 
 import click
 
@@ -18,10 +18,8 @@ from coopnode.cli import main
 from coopnode.common.config import SETTINGS
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.api.openapi import build_openapi
+from coopnode.web.api.reference import escape_html, format_table, render_markdown
 from coopnode.web.app import create_app
-
-Json = dict[str, Any]
-_CONSTRAINTS = ("default", "minimum", "maximum", "maxLength", "maxItems")
 
 
 def on_page_markdown(markdown: str, **_: object) -> str:
@@ -44,10 +42,10 @@ def _iter_command_blocks(context: click.Context) -> Iterator[str]:
     for paragraph in description.split("\n\n"):
         # Click marks preformatted paragraphs with a backspace character.
         if text := paragraph.replace("\b", "").strip("\n"):
-            yield f"```text\n{text}\n```" if "\b" in paragraph else _escape_html(text)
+            yield f"```text\n{text}\n```" if "\b" in paragraph else escape_html(text)
     options = [param for param in command.params if isinstance(param, click.Option)]
     records = filter(None, (option.get_help_record(context) for option in options))
-    yield _format_table(
+    yield format_table(
         ("Option", "Description"),
         [(", ".join(f"`{name}`" for name in re.split(r", | / ", names)), text) for names, text in records],
     )
@@ -75,26 +73,14 @@ def render_settings() -> str:
         )
         for name, setting in SETTINGS.items()
     ]
-    return _format_table(("Setting", "Default", "Description", "Applies"), rows)
+    return format_table(("Setting", "Default", "Description", "Applies"), rows)
 
 
 def render_http_api() -> str:
     """Return the endpoints and schemas of the OpenAPI document, followed by the node's other routes."""
     document = build_openapi(__version__)
-    blocks = ["## Endpoints"]
-    endpoints = set()
-    for path, operations in document["paths"].items():
-        for method, operation in operations.items():
-            endpoints.add((path, method.upper()))
-            blocks += [f"### `{method.upper()} {path}`", *_iter_operation_blocks(operation)]
-    blocks.append("## Schemas")
-    for name, schema in sorted(document["components"]["schemas"].items()):
-        blocks += [f"#### {name}", _escape_html(schema.get("description", ""))]
-        if "properties" not in schema:
-            blocks.append(_format_type(schema))
-        required = schema.get("required", ())
-        rows = [_describe_field(key, field, key in required) for key, field in schema.get("properties", {}).items()]
-        blocks.append(_format_table(("Field", "Type", "Description"), rows))
+    endpoints = {(path, method.upper()) for path, operations in document["paths"].items() for method in operations}
+    blocks = [render_markdown(document)]
     blocks += ["## Other routes", "Web pages, health checks and peer endpoints that the OpenAPI document omits."]
     blocks.append("\n".join(f"- `{method} {path}`" for path, method in sorted(_list_routes() - endpoints)))
     return "\n\n".join(filter(None, blocks))
@@ -107,61 +93,3 @@ def _list_routes() -> set[tuple[str, str]]:
         for route in create_app(cast(NodeRuntime, None)).router.routes()
         if route.resource is not None and route.method not in ("HEAD", "OPTIONS")
     }
-
-
-def _iter_operation_blocks(operation: Json) -> Iterator[str]:
-    yield _escape_html(operation["summary"])
-    parameters = [param for param in operation["parameters"] if "$ref" not in param]
-    rows = [_describe_field(param["name"], param["schema"], param["required"]) for param in parameters]
-    yield _format_table(("Parameter", "Type", "Description"), rows)
-    if "requestBody" in operation:
-        yield f"Request body: {_format_content(operation['requestBody'])}"
-    for status, response in operation["responses"].items():
-        if status.startswith("2"):
-            yield f"Response {status}: {_format_content(response) or response['description']}"
-
-
-def _format_content(message: Json) -> str:
-    return ", or ".join(
-        f"{_format_type(body['schema'])} as `{media_type}`" if "schema" in body else f"`{media_type}`"
-        for media_type, body in message.get("content", {}).items()
-    )
-
-
-def _describe_field(name: str, schema: Json, is_required: bool) -> tuple[str, str, str]:
-    notes = ["required"] * is_required
-    notes += [f"{key} `{json.dumps(schema[key])}`" for key in _CONSTRAINTS if key in schema]
-    description = next(
-        (part["description"] for part in (schema, *schema.get("anyOf", ())) if "description" in part), ""
-    )
-    return f"`{name}`", ", ".join([_format_type(schema), *notes]), description
-
-
-def _format_type(schema: Json) -> str:
-    if "$ref" in schema:
-        name = schema["$ref"].rpartition("/")[2]
-        return f"[{name}](#{name.lower()})"
-    if "anyOf" in schema:
-        return " or ".join(map(_format_type, schema["anyOf"]))
-    if "enum" in schema:
-        return " or ".join(f"`{json.dumps(value)}`" for value in schema["enum"])
-    if isinstance(schema.get("items"), dict):
-        return f"array of {_format_type(schema['items'])}"
-    if isinstance(schema.get("additionalProperties"), dict):
-        return f"map of {_format_type(schema['additionalProperties'])}"
-    return str(schema.get("type", "any"))
-
-
-def _format_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """Return a Markdown table, or "" if there are no rows."""
-    lines = ["| " + " | ".join(map(_format_cell, row)) + " |" for row in rows]
-    return "\n".join(["| " + " | ".join(header) + " |", "|---" * len(header) + "|", *lines]) if lines else ""
-
-
-def _format_cell(text: str) -> str:
-    return re.sub(r"(`[^`]*`)|\|", lambda match: match[1] or r"\|", _escape_html(" ".join(text.split())))
-
-
-def _escape_html(text: str) -> str:
-    """Escape `<` outside code spans."""
-    return re.sub(r"(`[^`]*`)|<", lambda match: match[1] or "&lt;", text)

@@ -31,6 +31,7 @@ MESSAGE_SOURCES = tuple(
         "common",
         "core",
         "goal_rooms",
+        "integrations",
         "governance",
         "inventory",
         "moderation",

@@ -170,15 +170,12 @@ def takeover(state: CliContext, *, as_json: bool) -> None:
 @with_examples("coopnode notify")
 @pass_state
 def notify(state: CliContext, *, as_json: bool) -> None:
-    """Send a test notification by webhook and email."""
+    """Send a test email."""
     report = state.execute(SendTestNotification())
     if as_json:
         output.print_json(report)
     elif not report.channels:
-        output.print_line(
-            "No notification channel is configured. Set 'webhook_url', or 'email' and 'smtp_server', and "
-            "restart the node."
-        )
+        output.print_line("Email is not configured. Set 'email' and 'smtp_server', and restart the node.")
     for channel in () if as_json else report.channels:
         output.print_line(f"{channel.channel}: {channel.error or 'sent'}.")
     if any(channel.error for channel in report.channels):

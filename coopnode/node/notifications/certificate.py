@@ -25,8 +25,6 @@ def get_due_warnings(
     status, notification_id = certificates.status, f"{context.env.now_ms() // DAY_MS}.certificate"
     if status.problem is None or tx.meta.get(SENT_META_KEYS[channel]) == notification_id.encode():
         return []
-    if channel is DeliveryChannel.WEBHOOK and context.membership is None:
-        return []  # a webhook's signature covers the co-op ID
     subject = _("HTTPS for {host} needs your attention", host=status.host)
     text = f"{subject}. {status.problem.translate()}"
     if status.state is CertificateState.VALID and status.expires_at_ms is not None:

@@ -13,20 +13,18 @@ from email.policy import Policy
 from email.utils import formataddr, formatdate
 from typing import Protocol
 
-import aiohttp
 import aiosmtplib
 from yarl import URL
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.schemas import Json, to_json
 from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds.credentials import is_private_host
-from coopnode.protocol.crypto import signing
+from coopnode.node.webhook_dispatcher import WebhookHost
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
 
-SIGNATURE_DOMAIN = "reminder"
-"""Domain separator for notification signatures. No other signed object uses it."""
-WEBHOOK_TIMEOUT_S = 10.0
 SMTP_TIMEOUT_S = 30.0
 SMTP_PORT, SMTPS_PORT = 587, 465
 PERMANENT_SMTP_CODES = range(500, 600)
@@ -74,34 +72,24 @@ class NotificationChannel(Protocol):
 
 
 class WebhookChannel:
-    """Posts signed JSON to the operator's webhook URL."""
+    """Hands notifications to the queue of outbound webhooks, which does its own retries."""
 
     kind = DeliveryChannel.WEBHOOK
 
-    def __init__(self, context: NodeContext, client: aiohttp.ClientSession) -> None:
-        self._context = context
-        self._client = client
+    def __init__(self, node: WebhookHost) -> None:
+        self._node = node
 
     async def send(self, notification: OutgoingNotification) -> None:
-        """Send a notification. Raises NotificationDeliveryError."""
-        context = self._context
-        signed = signing.sign_object(
-            SIGNATURE_DOMAIN,
-            context.require_membership().coop_id,
-            to_json(notification.body).encode(),
-            context.keys.signing_seed,
-        )
-        headers = {"Content-Type": "application/json", "Coopnode-Signature": signed.signature.hex()}
-        url, timeout = context.config.webhook_url, aiohttp.ClientTimeout(total=WEBHOOK_TIMEOUT_S)
-        try:
-            # The operator configured this URL, so any host is allowed, but redirects are not followed.
-            async with self._client.post(
-                url, data=signed.body, headers=headers, timeout=timeout, allow_redirects=False
-            ) as response:
-                if response.status >= 300:
-                    raise NotificationDeliveryError(f"'webhook_url' responded with status {response.status}")
-        except (aiohttp.ClientError, TimeoutError) as error:
-            raise NotificationDeliveryError(f"'webhook_url' could not be reached: {type(error).__name__}") from None
+        """Queue a notification for the endpoints that subscribe to notifications."""
+        context = self._node.context
+        event_id = f"msg_{_hash_notification_id(context, notification)}"
+        event = WebhookEvent(event_id, NOTIFICATION_EVENT, context.env.now_ms(), data=to_json(notification.body))
+        await self._node.run_action(lambda tx: (None, PostCommit(has_webhooks=tx.webhooks.publish(event))))
+
+
+def _hash_notification_id(context: NodeContext, notification: OutgoingNotification) -> str:
+    """Return an ID that is stable across retries, so that recipients can deduplicate."""
+    return hashlib.sha256(context.member_id + notification.notification_id.encode()).hexdigest()[:32]
 
 
 class EmailChannel:
@@ -149,8 +137,7 @@ class EmailChannel:
         message["To"] = context.config.email if notification.recipient is None else notification.recipient.address
         message["Subject"] = " ".join(notification.subject.split())
         message["Date"] = formatdate(context.env.now_ms() / 1_000)
-        # Stable across retries so that recipients can deduplicate.
-        digest = hashlib.sha256(context.member_id + notification.notification_id.encode()).hexdigest()[:32]
+        digest = _hash_notification_id(context, notification)
         message["Message-ID"] = f"<{digest}@{context.config.email.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
         message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
@@ -190,11 +177,10 @@ def parse_smtp_server(config: NodeConfig) -> SmtpServer:
     return SmtpServer(host, int(port)) if host and port.isdigit() else SmtpServer(config.smtp_server, SMTP_PORT)
 
 
-def get_configured_channels(context: NodeContext, client: aiohttp.ClientSession) -> list[NotificationChannel]:
-    """Return the channels enabled in the settings."""
-    channels: list[NotificationChannel] = []
-    if context.config.webhook_url:
-        channels.append(WebhookChannel(context, client))
+def get_configured_channels(node: WebhookHost) -> list[NotificationChannel]:
+    """Return the webhook channel, whose endpoints can be added at any time, and email if it is configured."""
+    context = node.context
+    channels: list[NotificationChannel] = [WebhookChannel(node)]
     if context.config.smtp_server and context.config.email:
         channels.append(EmailChannel(context))
     return channels

@@ -12,8 +12,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
-import aiohttp
-
 from coopnode.common import i18n
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import _, format_datetime
@@ -33,6 +31,7 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import CoopState
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
 log = logging.getLogger(__name__)
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
@@ -148,15 +147,14 @@ ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
-    """Send due notifications on all configured channels until canceled. Returns at once if there are none."""
+    """Send due notifications on all configured channels until canceled."""
     sources = [VOTE_SOURCE, MODERATION_SOURCE, ORDER_SOURCE, SECURITY_SOURCE]
     if node.context.config.https == HTTPS_AUTO:
         get_due = partial(certificate.get_due_warnings, node.certificates)
         sources.append(NotificationSource(get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S))
-    jar = aiohttp.DummyCookieJar()
     # Separate tasks, so a slow server does not delay other channels.
-    async with aiohttp.ClientSession(cookie_jar=jar) as client, asyncio.TaskGroup() as group:
-        for channel in get_configured_channels(node.context, client):
+    async with asyncio.TaskGroup() as group:
+        for channel in get_configured_channels(node):
             for source in sources:
                 interval_s = source.poll_interval_s if poll_interval_s is None else poll_interval_s
                 group.create_task(_run_channel(node, channel, source, interval_s))
@@ -180,11 +178,17 @@ def _is_cancelling() -> bool:
     return task is not None and task.cancelling() > 0
 
 
+def _has_webhook_subscribers(tx: Transaction) -> bool:
+    return bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT))
+
+
 async def _send_due(
     node: NodeRuntime, channel: NotificationChannel, source: NotificationSource, retries: dict[str, tuple[int, int]]
 ) -> None:
     """Send due notifications. `retries` maps the ID of each failed one to its next attempt time and backoff."""
     context = node.context
+    if channel.kind is DeliveryChannel.WEBHOOK and not await node.read(_has_webhook_subscribers):
+        return
     with i18n.use_locale(context.config.language):
         notifications = await node.read(
             source.get_due, context, context.config.public_url.rstrip("/") or node.url, channel.kind
@@ -207,17 +211,14 @@ async def _send_due(
 
 
 async def send_test_notification(node: NodeRuntime) -> list[ChannelTestResult]:
-    """Send the operator a test notification on each channel and return the result for each."""
+    """Send the operator a test email, if email is configured. Webhooks have their own test event."""
     context, results = node.context, []
-    membership = context.require_membership()
     with i18n.use_locale(context.config.language):
         text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)
-    body = {"kind": "test", "text": text, "coop": membership.roster.name, "member": context.member_id.hex()}
-    async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as client:
-        for channel in get_configured_channels(context, client):
-            notification_id = f"{context.env.now_ms()}.test"
+    for channel in get_configured_channels(node):
+        if channel.kind is DeliveryChannel.EMAIL:
             try:
-                await channel.send(OutgoingNotification(notification_id, {"id": notification_id, **body}, text))
+                await channel.send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
                 failure = ""
             except NotificationDeliveryError as error:
                 failure = str(error)

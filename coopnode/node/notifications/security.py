@@ -23,8 +23,8 @@ def get_due_notices(
     """Return one notice that lists the changes since the last one, if there are any."""
     sent_id = tx.meta.get_int(SENT_META_KEYS[channel])
     changes = audit.list_recent_changes(tx, context.env.now_ms(), MAX_CHANGES_PER_NOTICE, sent_id)
-    if not changes or (channel is DeliveryChannel.WEBHOOK and context.membership is None):
-        return []  # a webhook's signature covers the co-op ID
+    if not changes:
+        return []
     subject = _("{name}: credentials, bank details, keys or users were changed", name=context.config.name)
     lines = [
         f"{format_datetime(row.at_ms)}, {row.actor or _('Command line')}: {row.action} {row.target}".rstrip()

@@ -6,7 +6,6 @@ handled.
 
 from __future__ import annotations
 
-from coopnode.common.config import NodeConfig
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -18,6 +17,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
 NOTIFIABLE_EVENTS = {
     OrderSide.SELLER: frozenset(
@@ -82,9 +82,7 @@ def queue_order_notifications(
     )
     for event in counterparty_events[processed_count:]:
         if event.reason is None and event.kind in NOTIFIABLE_EVENTS[side]:
-            channels = get_notification_channels(
-                mailbox.context.config, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in
-            )
+            channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
             notices.add(thread_id, recipient, PROPOSAL_EVENT if event.is_proposal else kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
@@ -94,20 +92,21 @@ def queue_order_notifications(
 
 def queue_expiry_notification(mailbox: MessageBox, thread_id: bytes) -> None:
     """Notify the seller that an order has expired. The buyer is notified of the events that end it."""
-    channels = get_notification_channels(mailbox.context.config, is_guest=False, has_email=False)
+    channels = get_notification_channels(mailbox, is_guest=False, has_email=False)
     mailbox.tx.notifications.add(
         thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, mailbox.context.env.now_ms(), channels
     )
 
 
-def get_notification_channels(config: NodeConfig, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:
+def get_notification_channels(mailbox: MessageBox, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:
     """Return a member's configured channels, or email for a guest who opted in."""
+    config = mailbox.context.config
     can_mail = bool(config.smtp_server)
     if is_guest:
         return frozenset({DeliveryChannel.EMAIL} if can_mail and has_email else ())
     channels = {
         DeliveryChannel.WEB: True,
-        DeliveryChannel.WEBHOOK: bool(config.webhook_url),
+        DeliveryChannel.WEBHOOK: bool(mailbox.tx.webhooks.list_subscribers(NOTIFICATION_EVENT)),
         DeliveryChannel.EMAIL: can_mail and bool(config.email),
     }
     return frozenset(channel for channel, is_enabled in channels.items() if is_enabled)

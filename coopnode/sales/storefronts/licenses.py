@@ -262,9 +262,9 @@ def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None
     """
     event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
     if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
-        channels = order_notifications.get_notification_channels(
-            mailbox.context.config, is_guest=False, has_email=False
-        ) - {DeliveryChannel.WEB}
+        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
+            DeliveryChannel.WEB
+        }
         mailbox.tx.notifications.withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
         mailbox.tx.notifications.add(
             request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, mailbox.context.env.now_ms()), channels

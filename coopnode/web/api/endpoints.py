@@ -66,6 +66,11 @@ class ApiEndpoint(Generic[ResponseT]):
     """Whether the resource may not exist."""
 
     @property
+    def method(self) -> str:
+        """The HTTP method."""
+        return "POST" if self.request_media_types else "GET"
+
+    @property
     def openapi_path(self) -> str:
         """The path in OpenAPI syntax."""
         return _PATH_PATTERN.sub("", self.path)
@@ -85,6 +90,9 @@ PATH_PARAMS: dict[str, Any] = {
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
     "storefront": Annotated[str, describe_field("Storefront key.")],
     "product_id": product_api_schemas.ProductId,
+    "order": Annotated[str, Meta(min_length=1, description="Order ID or order number.")],
+    "shipment": Annotated[str, Meta(pattern="^[0-9]+$", description="Shipment number.")],
+    "number": Annotated[str, Meta(min_length=1, description="Invoice or credit note number.")],
     "access_token": Annotated[str, describe_field("Access token from the private link.")],
     "kind": Annotated[
         Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")

@@ -11,22 +11,38 @@ from typing import Any
 import msgspec
 
 from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
-from coopnode.web.api.endpoints import ENDPOINTS, JSON_LD, PATH_PARAMS, ApiEndpoint, list_response_types
+from coopnode.integrations.schemas import IDEMPOTENCY_KEY_PATTERN, OrderWebhookPayload
+from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
+from coopnode.web.api.endpoints import ENDPOINTS, JSON, JSON_LD, PATH_PARAMS, ApiEndpoint, list_response_types
 
 OPENAPI_VERSION = "3.1.0"
 PROBLEM_MEDIA_TYPE = "application/problem+json"
+SECURITY_SCHEME = "adminToken"
 _SCHEMA_REF = "#/components/schemas/{name}"
 PROBLEM_DESCRIPTIONS = {
     400: "The request is invalid; `detail` gives the reason.",
+    401: "The token is missing, unknown, expired or revoked.",
+    403: "The token lacks a required scope.",
     404: "The resource was not found.",
     406: "No available media type matches the Accept header.",
-    409: "This node has not joined a co-op yet.",
+    409: "The request conflicts with the node's state, for example because it has not joined a co-op yet.",
     413: "The request body is too large.",
     414: "The URL is too long.",
     415: "The request's media type is not supported.",
+    422: "The Idempotency-Key was used for a different request.",
     429: "Rate limit exceeded; see the Retry-After header.",
     500: "Internal server error.",
     503: "The resource is temporarily unavailable.",
+}
+_IDEMPOTENCY_KEY = {
+    "name": "Idempotency-Key",
+    "in": "header",
+    "required": False,
+    "schema": {
+        "type": "string",
+        "pattern": IDEMPOTENCY_KEY_PATTERN,
+        "description": "Header. A repetition with the same key within 7 days changes nothing.",
+    },
 }
 
 
@@ -47,27 +63,39 @@ def encode_openapi(version: str) -> bytes:
 
 def build_openapi(version: str) -> Json:
     """Build the OpenAPI document."""
-    body_types = [endpoint.body_type for endpoint in ENDPOINTS if endpoint.body_type is not None]
-    types: list[type[msgspec.Struct]] = [*list_response_types(), *body_types, ProblemDetails]
+    endpoints = (*ENDPOINTS, *ADMIN_ENDPOINTS)
+    body_types = [endpoint.body_type for endpoint in endpoints if endpoint.body_type is not None]
+    types: list[type[msgspec.Struct]] = [
+        *list_response_types(endpoints),
+        *body_types,
+        OrderWebhookPayload,
+        ProblemDetails,
+    ]
     references, schemas = msgspec.json.schema_components(types, ref_template=_SCHEMA_REF)
     schema_refs = dict(zip(types, references, strict=True))
     paths: Json = {}
-    for endpoint in ENDPOINTS:
-        paths.setdefault(endpoint.openapi_path, {})["post" if endpoint.request_media_types else "get"] = (
-            _build_operation(endpoint, schema_refs)
-        )
+    for endpoint in endpoints:
+        paths.setdefault(endpoint.openapi_path, {})[endpoint.method.lower()] = _build_operation(endpoint, schema_refs)
     return {
         "openapi": OPENAPI_VERSION,
         "info": {
             "title": "coopnode API",
             "version": version,
-            "description": "Public API for a co-op's catalog, orders and decisions. No API key or account is required.",
+            "description": "A co-op's catalog, orders and decisions. Only the admin API for sellers needs a token.",
             "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
         },
         "servers": [{"url": "/"}],
         "paths": paths,
+        "webhooks": {"order": {"post": _build_order_webhook(schema_refs[OrderWebhookPayload])}},
         "components": {
             "schemas": schemas,
+            "securitySchemes": {
+                SECURITY_SCHEME: {
+                    "type": "http",
+                    "scheme": "bearer",
+                    "description": "A token from `coopnode token add`. Each operation lists the scopes that it needs.",
+                }
+            },
             "parameters": {"IfNoneMatch": _build_header_param("If-None-Match", "ETag of a cached response.")},
             "headers": {
                 "ETag": _build_response_header("Response version; send it back in If-None-Match."),
@@ -99,16 +127,22 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         + [409] * endpoint.requires_coop
         + [413, 415] * bool(endpoint.request_media_types)
     )
+    media_types: tuple[str, ...] = (endpoint.media_type,)
+    if isinstance(endpoint, AdminEndpoint):
+        media_types = endpoint.media_types
+        spec |= {"tags": ["admin"], "security": [{SECURITY_SCHEME: [scope.value for scope in endpoint.scopes]}]}
+        spec["parameters"] += [_IDEMPOTENCY_KEY] * endpoint.is_mutating
+        problems += [401, 403] + [422] * endpoint.is_mutating
     error_responses = {str(status): {"$ref": f"#/components/responses/Problem{status}"} for status in sorted(problems)}
+    content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
     if endpoint.request_media_types:
         body = {} if endpoint.body_type is None else {"schema": schema_refs[endpoint.body_type]}
         spec["requestBody"] = {"required": True, "content": dict.fromkeys(endpoint.request_media_types, body)}
-        content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
-        success: Json = {"200": {"description": "Success.", "content": {endpoint.media_type: content}}}
+    if endpoint.request_media_types or isinstance(endpoint, AdminEndpoint):  # never cached
+        success: Json = {"200": {"description": "Success.", "content": dict.fromkeys(media_types, content)}}
         spec["responses"] = success | error_responses
         return spec
     spec["parameters"].append({"$ref": "#/components/parameters/IfNoneMatch"})
-    content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
     headers = {"ETag": {"$ref": "#/components/headers/ETag"}}
     if endpoint.response_type is not None and "offset" in endpoint.response_type.__struct_fields__:
         headers["Link"] = {"$ref": "#/components/headers/Link"}
@@ -117,6 +151,20 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         ok_response["content"][JSON_LD] = {}
     spec["responses"] = {"200": ok_response, "304": {"description": "Not modified."}} | error_responses
     return spec
+
+
+def _build_order_webhook(schema: Json) -> Json:
+    headers = {
+        "webhook-id": "Identifies the event; the same in every attempt.",
+        "webhook-timestamp": "Time of this attempt, in seconds since 1970-01-01 UTC.",
+        "webhook-signature": "One or two signatures, as defined by Standard Webhooks.",
+    }
+    return {
+        "summary": "An order has changed.",
+        "parameters": [_build_header_param(name, text) | {"required": True} for name, text in headers.items()],
+        "requestBody": {"required": True, "content": {JSON: {"schema": schema}}},
+        "responses": {"2XX": {"description": "Received. Any other response is retried."}},
+    }
 
 
 def _build_query_params(endpoint: ApiEndpoint[Any]) -> list[Json]:

@@ -32,6 +32,7 @@ log = logging.getLogger(__name__)
 MAX_BODY_BYTES = 256 * 1024
 MAX_URL_BYTES = 16_384
 """Large enough for the longest allowed search in any script."""
+ADMIN_API_PATH = "/api/v1/admin/"
 SERVER_NAME = "coopnode"
 HSTS_POLICY = f"max-age={180 * 86_400}"
 """RFC 6797. Without includeSubDomains, because the operator's other hosts may lack HTTPS."""
@@ -71,9 +72,14 @@ async def add_security_headers(request: web.Request, response: web.StreamRespons
     if request.secure:  # behind a reverse proxy, that decision is the proxy's
         response.headers["Strict-Transport-Security"] = HSTS_POLICY
     response.headers.setdefault("Referrer-Policy", "no-referrer")  # pages set their own, which their forms need
-    if is_api_request(request):
+    if request.path.startswith(ADMIN_API_PATH):  # no CORS: a token does not belong in a web page
+        response.headers[hdrs.CACHE_CONTROL] = "no-store"
+        if response.status == 401:
+            response.headers[hdrs.WWW_AUTHENTICATE] = "Bearer"
+    elif is_api_request(request):
         response.headers["Access-Control-Allow-Origin"] = "*"
         response.headers["Access-Control-Expose-Headers"] = CORS_EXPOSED_HEADERS
+    if is_api_request(request):
         response.headers["Content-Security-Policy"] = "default-src 'none'; frame-ancestors 'none'"
     else:
         response.headers.setdefault(
@@ -102,6 +108,8 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
         client = get_client_key(request)
         if client is None or not node.context.config.requests_per_minute:
             return await handler(request)
+        if ADMIN_API_PATH in request.path:  # also a tenant's. Shoppers on a till's network must not use up its quota.
+            client += " admin"
         quota = get_limiter().acquire(client, node.context.env.monotonic_ms())
         if quota.wait_ms:
             if quota.is_persistent:  # a 429 costs almost as much as a small response, so slow down persistent clients
@@ -115,7 +123,7 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
                 response.force_close()
         else:
             response = await handler(request)
-        if not response.prepared:
+        if not response.prepared and "RateLimit" not in response.headers:  # the admin API reports the token's quota
             response.headers.update(quota.to_headers())
         return response
 

@@ -33,6 +33,7 @@ from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.middleware.responses import ADMIN_API_PATH
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.templates import LANGUAGE_COOKIE, get_cart_cookie_name
 from coopnode.web.workers.proxy_to_node import (
@@ -76,6 +77,8 @@ class TenantProxy:
         for path in (f"{TENANT_PATH_PREFIX}/{{name}}", f"{TENANT_PATH_PREFIX}/{{name}}/{{path:.*}}"):
             yield web.get(path, handle_tenant_request)
             yield web.post(path, handle_tenant_request)
+        for route in (web.put, web.patch, web.delete):
+            yield route(f"{TENANT_PATH_PREFIX}/{{name}}{ADMIN_API_PATH}{{path:.*}}", handle_tenant_request)
 
     def create_subdomain_middleware(self) -> Middleware:
         """Return middleware that serves hosted sellers on their own subdomains."""
@@ -96,6 +99,8 @@ class TenantProxy:
         """Proxy a request to a hosted seller whose pages are mounted at `prefix`."""
         supervisor = self._require_supervisor()
         if supervisor.is_locked(name):
+            if request.path.startswith(prefix + ADMIN_API_PATH):  # a till's POST is not a guess at the passphrase
+                raise NodeError("This shop is temporarily unavailable.", status=503, code="closed")
             return await self._unlock(request, supervisor, name, prefix)
         tenant, url = await supervisor.wait_for_tenant(name)
         path = request.rel_url.raw_path_qs.removeprefix(prefix)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -11,6 +10,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.goal_rooms import reminders
 from coopnode.goal_rooms.export import format_date
 from coopnode.goal_rooms.rpc_schemas import ExportRoom, MarkRoomSeen
+from coopnode.integrations.rpc_schemas import AddWebhook
+from coopnode.integrations.webhooks import add_webhook
 from coopnode.node.notifications import orders
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.rpc import rpc
@@ -137,7 +138,7 @@ def test_assignee_is_reminded_a_day_before_the_due_date(room_env: RoomEnvironmen
         {"title": "Mount the panels", "assignee": "solar", "due": date_in_days(room_env, 3)},
     )
     context = room_env.net["solar"].context
-    context.config = replace(context.config, webhook_url="http://127.0.0.1:9/")
+    context.write(add_webhook, context, AddWebhook("chat", "http://127.0.0.1:9/", ["notification"]))
     advance_days(room_env, 1)
     assert "due" not in get_unseen_notifications(room_env, "solar", room)
     advance_days(room_env, 1)

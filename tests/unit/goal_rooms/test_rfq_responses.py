@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +17,8 @@ from coopnode.goal_rooms.rpc_schemas import (
     RespondToRfq,
     SendPrivateRfq,
 )
+from coopnode.integrations.rpc_schemas import AddWebhook
+from coopnode.integrations.webhooks import add_webhook
 from coopnode.node.notifications import orders
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -149,7 +150,7 @@ def test_members_are_invited_to_one_room_or_separate_rooms(room_env: RoomEnviron
 
 def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     context = room_env.net["bakery"].context
-    context.config = replace(context.config, webhook_url="http://127.0.0.1:9/")
+    context.write(add_webhook, context, AddWebhook("chat", "http://127.0.0.1:9/", ["notification"]))
     publish_rfq(room_env)
     send_response(room_env, "solar")
     send_response(room_env, "solar", "We can, and cheaper.")

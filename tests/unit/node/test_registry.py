@@ -23,6 +23,7 @@ OPEN_FIELDS = {
     "RoomHistoryEntry.change",
     "RoomHistoryEntry.old_values",
     "SubmitOrderAction.data",
+    "VariantInput.listing",
 }
 """Fields that hold signed records or other data whose shape the protocol layer validates."""
 

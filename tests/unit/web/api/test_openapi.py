@@ -17,6 +17,7 @@ from coopnode.p2p.join import APPLICATIONS_PATH
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH
 from coopnode.web.api import openapi, routing
+from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
 from coopnode.web.api.endpoints import ENDPOINTS, EVENT_STREAM, PATH_PARAMS
 from coopnode.web.app import create_app
 from coopnode.web.middleware.responses import MAX_URL_BYTES
@@ -89,7 +90,9 @@ async def test_document_has_no_dangling_references(net: InMemoryCoop) -> None:
             target = target[step]
     names = [operation["operationId"] for path in document["paths"].values() for operation in path.values()]
     assert len(names) == len(set(names))
-    assert {parameter for operation in ENDPOINTS for parameter in operation.path_params} == set(PATH_PARAMS)
+    assert {parameter for operation in (*ENDPOINTS, *ADMIN_ENDPOINTS) for parameter in operation.path_params} == set(
+        PATH_PARAMS
+    )
 
 
 @pytest.mark.parametrize(

@@ -21,11 +21,12 @@ from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailSubscription
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.rpc import rpc
+from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox, let_scheduler_run
+from tests.unit.web.notifications.test_scheduler import let_scheduler_run
 
 __all__ = ["inbox", "smtp"]
 SECRETS = ("bakery", "Energy", "Halve", "price", "Gil")
@@ -65,7 +66,8 @@ def due_notifications(
 async def test_member_is_notified_once_per_channel(
     room_coop: RoomEnvironment, inbox: WebhookInbox, smtp: FakeSmtpServer
 ) -> None:
-    configure(room_coop, "solar", webhook_url=inbox.url, **mail_settings(smtp))
+    subscribe_to_notifications(room_coop.net, "solar", inbox.url)
+    configure(room_coop, "solar", **mail_settings(smtp))
     room = room_coop.open_room("bakery", "solar", goal=GOAL)
     room_coop.perform("bakery", room, "comment", {"text": "what is your price?"})
     room_coop.perform("bakery", room, "comment", {"text": "and when?"})
@@ -73,7 +75,7 @@ async def test_member_is_notified_once_per_channel(
         await wait_until(lambda: len(inbox.received) == len(smtp.received) == 2)
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 2, "unread messages trigger a single notification"
-    bodies = [message[0] for message in inbox.received]
+    bodies = inbox.notifications
     assert [(message["kind"], message["event"], message["room"]) for message in bodies] == [
         ("room", event, room) for event in ("invited", "commented")
     ]
@@ -165,7 +167,7 @@ def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomE
 
 
 def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None:
-    configure(room_coop, "solar", webhook_url="https://x")
+    subscribe_to_notifications(room_coop.net, "solar", "https://x")
     room = room_coop.open_room("bakery", "solar")
     assert len(due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)) == 1
     room_coop.perform("bakery", room, "close", {"result": "reached", "reason": "done"})

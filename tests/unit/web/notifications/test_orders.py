@@ -26,11 +26,12 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage.tables.email_subscriptions import EmailConsent
+from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode, wait_until
-from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox, let_scheduler_run
+from tests.unit.web.notifications.test_scheduler import let_scheduler_run
 
 __all__ = ["inbox"]
 PASSWORD = "seven brown loaves"
@@ -108,13 +109,14 @@ async def running_notifier(market: OrderEnvironment, name: str = "anna") -> Asyn
 async def test_seller_is_notified_once_per_channel(
     market: OrderEnvironment, inbox: WebhookInbox, smtp: FakeSmtpServer
 ) -> None:
-    configure(market, "anna", webhook_url=inbox.url, **mail_settings(smtp))
+    subscribe_to_notifications(market.net, "anna", inbox.url)
+    configure(market, "anna", **mail_settings(smtp))
     order = market.buy()
     async with running_notifier(market) as node:
         await wait_until(lambda: len(inbox.received) == len(smtp.received) == 1)
         await let_scheduler_run(node)
     assert len(inbox.received) == len(smtp.received) == 1
-    body, email_message = inbox.received[0][0], smtp.received[0]
+    body, email_message = inbox.notifications[0], smtp.received[0]
     assert (body["kind"], body["event"], body["order"], body["number"]) == ("order", "place_order", order, "2027-00001")
     assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
     assert f"/admin/orders/{order}" in email_message.get_content()
@@ -183,19 +185,12 @@ async def test_password_is_not_sent_to_remote_server_without_tls(
     assert not smtp.received
 
 
-async def test_operator_can_send_test_notifications(
-    market: OrderEnvironment, inbox: WebhookInbox, smtp: FakeSmtpServer
-) -> None:
-    inbox.statuses = [204, 500]
-    configure(market, "anna", webhook_url=inbox.url, **mail_settings(smtp))
+async def test_operator_can_send_test_notifications(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
+    configure(market, "anna", **mail_settings(smtp))
     async with serve_member(market.net) as node:
-        assert await scheduler.send_test_notification(node.node) == [
-            ChannelTestResult("webhook", error=""),
-            ChannelTestResult("email", error=""),
-        ]
+        assert await scheduler.send_test_notification(node.node) == [ChannelTestResult("email", error="")]
         configure(market, "anna", smtp_server="127.0.0.1:1")
-        hook, mail = await scheduler.send_test_notification(node.node)
-    assert "status 500" in hook.error
+        (mail,) = await scheduler.send_test_notification(node.node)
     assert "did not accept the email: SMTPConnectError" in mail.error
     subject = smtp.received[0]["Subject"].lstrip()  # the parser keeps the space of a fold right after the colon
     assert subject == "anna: this is a test. You will be notified of votes and orders this way."

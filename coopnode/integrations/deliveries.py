@@ -1,0 +1,89 @@
+"""Builds, signs and reschedules webhook deliveries as in Standard Webhooks 1.0 (https://www.standardwebhooks.com).
+
+An order is loaded anew for each attempt. A late retry therefore never carries an older state than an earlier delivery,
+nor customer data that has been erased since the event.
+"""
+
+from __future__ import annotations
+
+import base64
+import hmac
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
+
+import msgspec
+
+from coopnode.core import keystore
+from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.integrations.orders import find_sale, load_admin_order
+from coopnode.integrations.schemas import OrderWebhookPayload
+from coopnode.integrations.webhooks import SECRET_LABEL
+from coopnode.storage import Transaction
+from coopnode.storage.tables.webhooks import DeliveryState, WebhookDeliveryRow, WebhookEndpointRow, WebhookEvent
+
+RETRY_DELAYS_S = (5, 5 * 60, 30 * 60, *(hours * 3_600 for hours in (2, 5, 10, 14, 20, 24)))
+"""The specification's example schedule: ten attempts within about three days."""
+RETENTION_MS = 30 * DAY_MS
+_GONE = 410
+
+
+@dataclass(frozen=True, slots=True)
+class SignedRequest:
+    """A POST request that is ready to be sent."""
+
+    url: str
+    headers: dict[str, str]
+    body: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class AttemptResult:
+    """The outcome of one attempt. It has no text from the receiver, who could quote the order."""
+
+    error: str = ""
+    response_status: int | None = None
+    retry_after_s: int = 0
+
+
+def build_request(
+    tx: Transaction, context: NodeContext, endpoint: WebhookEndpointRow, event: WebhookEvent
+) -> SignedRequest:
+    """Return the request for an attempt now. Raises SecretDecryptionError, or NodeError if the order is unreadable."""
+    now_ms, body = context.env.now_ms(), _encode_payload(tx, context, event)
+    keys = [keystore.decrypt_secret(context.keys, endpoint.secret, SECRET_LABEL)]
+    if endpoint.previous_secret is not None and now_ms < endpoint.previous_until_ms:
+        with suppress(keystore.SecretDecryptionError):  # which may be why it was rotated
+            keys.append(keystore.decrypt_secret(context.keys, endpoint.previous_secret, SECRET_LABEL))
+    timestamp = str(now_ms // 1_000)
+    content = f"{event.event_id}.{timestamp}.".encode() + body
+    signatures = (base64.b64encode(hmac.digest(key, content, "sha256")).decode() for key in keys)
+    headers = {
+        "Content-Type": "application/json",
+        "webhook-id": event.event_id,
+        "webhook-timestamp": timestamp,
+        "webhook-signature": " ".join(f"v1,{signature}" for signature in signatures),
+    }
+    return SignedRequest(endpoint.url, headers, body)
+
+
+def record_attempt(tx: Transaction, delivery: WebhookDeliveryRow, result: AttemptResult, now_ms: int) -> None:
+    """Log an attempt and schedule the next one if it failed. Status 410 pauses the endpoint."""
+    attempts, next_attempt_ms = delivery.state.attempts + 1, None
+    if result.error and attempts <= len(RETRY_DELAYS_S):
+        delay_s = max(RETRY_DELAYS_S[attempts - 1], min(result.retry_after_s, RETRY_DELAYS_S[-1]))
+        next_attempt_ms = now_ms + delay_s * 1_000
+    state = DeliveryState(next_attempt_ms, attempts, now_ms, result.response_status, result.error)
+    tx.webhooks.set_state(delivery.endpoint, delivery.event.event_id, state)
+    if result.response_status == _GONE and (endpoint := tx.webhooks.get_endpoint(delivery.endpoint)):
+        tx.webhooks.save_endpoint(replace(endpoint, is_paused=1))
+
+
+def _encode_payload(tx: Transaction, context: NodeContext, event: WebhookEvent) -> bytes:
+    timestamp = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=event.created_at_ms)
+    if event.thread_id is not None:
+        order = load_admin_order(tx, context, find_sale(tx, event.thread_id.hex()))
+        return msgspec.json.encode(OrderWebhookPayload(type=event.event_type, timestamp=timestamp, data=order))
+    data = msgspec.json.decode(event.data)
+    text = data.get("text", f"{context.config.name}: {event.event_type}")  # chat services display this field
+    return msgspec.json.encode({"type": event.event_type, "timestamp": timestamp, "data": data, "text": text})

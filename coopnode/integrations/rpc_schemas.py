@@ -1,0 +1,168 @@
+"""Requests and results of the RPC operations on API tokens and webhooks."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct, field
+
+from coopnode.accounts.permissions import Permission
+from coopnode.common.rpc import RpcRequest
+
+API_SCOPES = tuple(
+    Permission(f"{area}:{access}")
+    for area in ("products", "stock", "orders", "shipments", "payments", "invoices")
+    for access in ("read", "write")
+)
+"""The permissions that a token can have."""
+
+
+class ApiTokenView(Struct):
+    """A token for the admin API, without its secret."""
+
+    name: str
+    scopes: list[str]
+    created_at_ms: int
+    expires_at_ms: int | None
+    is_expired: bool
+    last_used_ms: int | None
+    """Accurate to a minute."""
+
+
+class ApiTokenList(Struct):
+    """All tokens."""
+
+    tokens: list[ApiTokenView]
+
+
+class IssuedSecret(Struct):
+    """A new token or signing secret. No operation returns it again."""
+
+    name: str
+    secret: str
+
+
+class ListApiTokens(RpcRequest[ApiTokenList], tag="token.list"):
+    """List the tokens for the admin API."""
+
+
+class AddApiToken(RpcRequest[IssuedSecret], tag="token.add"):
+    """Create a token for the admin API."""
+
+    name: str
+    scopes: list[str] = field(default_factory=list)
+    role: str = ""
+    """Adds the scopes among this role's permissions, as they are now."""
+    expires_days: int | None = None
+
+
+class RevokeApiToken(RpcRequest[ApiTokenList], tag="token.revoke"):
+    """Revoke a token. Its requests that have not been committed yet fail."""
+
+    name: str
+
+
+class WebhookEndpointView(Struct):
+    """A URL that events are posted to."""
+
+    name: str
+    url: str
+    events: list[str]
+    is_paused: bool
+    pending_count: int
+    failed_count: int
+
+
+class WebhookEndpointList(Struct):
+    """All webhook endpoints, and the event types that they can subscribe to."""
+
+    endpoints: list[WebhookEndpointView]
+    event_types: list[str]
+
+
+class WebhookDeliveryView(Struct):
+    """An entry of the delivery log."""
+
+    endpoint: str
+    id: str
+    type: str
+    order: str
+    """The order's ID; empty for other events."""
+    status: Literal["pending", "delivered", "failed"]
+    created_at_ms: int
+    attempts: int
+    last_attempt_ms: int | None
+    next_attempt_ms: int | None
+    response_status: int | None
+    error: str
+    """Why the last attempt failed, in English."""
+
+
+class WebhookDeliveryList(Struct):
+    """The latest deliveries, newest first."""
+
+    deliveries: list[WebhookDeliveryView]
+
+
+class QueuedDeliveries(Struct):
+    """How many deliveries were queued."""
+
+    count: int
+
+
+class ListWebhooks(RpcRequest[WebhookEndpointList], tag="webhook.list"):
+    """List the webhook endpoints."""
+
+
+class AddWebhook(RpcRequest[IssuedSecret], tag="webhook.add"):
+    """Add an endpoint, which receives the events from now on."""
+
+    name: str
+    url: str
+    events: list[str]
+    """Event types, or patterns such as `order.*`."""
+
+
+class SetWebhook(RpcRequest[WebhookEndpointList], tag="webhook.set"):
+    """Change an endpoint. None leaves a field unchanged."""
+
+    name: str
+    url: str | None = None
+    events: list[str] | None = None
+    is_paused: bool | None = None
+    """The events of a paused endpoint are queued until it is resumed."""
+
+
+class RemoveWebhook(RpcRequest[WebhookEndpointList], tag="webhook.remove"):
+    """Delete an endpoint with its queued and logged deliveries."""
+
+    name: str
+
+
+class RotateWebhookSecret(RpcRequest[IssuedSecret], tag="webhook.rotate"):
+    """Replace an endpoint's signing secret. For a day, deliveries are signed with both."""
+
+    name: str
+
+
+class SendTestWebhook(RpcRequest[QueuedDeliveries], tag="webhook.test"):
+    """Queue a `test` event for an endpoint."""
+
+    name: str
+
+
+class RedeliverWebhooks(RpcRequest[QueuedDeliveries], tag="webhook.redeliver"):
+    """Send a logged event again, with the same ID."""
+
+    name: str
+    event_id: str = ""
+    """Empty for all events whose delivery has failed."""
+
+
+class ListWebhookDeliveries(RpcRequest[WebhookDeliveryList], tag="webhook.log"):
+    """List the latest deliveries."""
+
+    name: str = ""
+    """Empty for all endpoints."""
+    only_failed: bool = False
+    limit: int = 50

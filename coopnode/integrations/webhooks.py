@@ -1,0 +1,220 @@
+"""Operations on webhook endpoints and their delivery log."""
+
+from __future__ import annotations
+
+import base64
+import fnmatch
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.core import keystore
+from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.integrations.names import parse_name
+from coopnode.integrations.rpc_schemas import (
+    AddWebhook,
+    IssuedSecret,
+    ListWebhookDeliveries,
+    ListWebhooks,
+    QueuedDeliveries,
+    RedeliverWebhooks,
+    RemoveWebhook,
+    RotateWebhookSecret,
+    SendTestWebhook,
+    SetWebhook,
+    WebhookDeliveryList,
+    WebhookDeliveryView,
+    WebhookEndpointList,
+    WebhookEndpointView,
+)
+from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
+from coopnode.sales.orders.integration_events import ORDER_EVENT_TYPES, OTHER_ORDER_EVENT_TYPE
+from coopnode.storage import Transaction
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookDeliveryRow, WebhookEndpointRow, WebhookEvent
+
+EVENT_TYPES = (*ORDER_EVENT_TYPES.values(), OTHER_ORDER_EVENT_TYPE, NOTIFICATION_EVENT)
+TEST_EVENT = "test"
+"""Sent on request, whatever the endpoint's filter."""
+SECRET_LABEL = "webhook secret"  # noqa: S105
+ROTATION_OVERLAP_MS = DAY_MS
+MAX_ENDPOINTS = 20
+MAX_URL_CHARS = 2_000
+MAX_LOG_ROWS = 1_000
+_LOCAL_KINDS = frozenset({AddressKind.LOOPBACK, AddressKind.PRIVATE, AddressKind.UNIQUE_LOCAL, AddressKind.CARRIER_NAT})
+"""Where a till or ERP can be. VPNs such as Tailscale use the carrier-grade NAT range."""
+
+
+def get_address_policy(config: NodeConfig, url: str) -> AddressPolicy:
+    """Return the addresses that a webhook URL may resolve to.
+
+    Orders cross the internet only over HTTPS. The local network of a hosted seller is the host's, so it is closed.
+    """
+    public = {AddressKind.PUBLIC} if urlsplit(url).scheme == "https" else set()
+    return AddressPolicy(frozenset(public if config.hosting_url else public | _LOCAL_KINDS), strict=False)
+
+
+def list_webhooks(tx: Transaction, _: NodeContext, __: ListWebhooks) -> WebhookEndpointList:
+    """Return all endpoints."""
+    endpoints = [
+        WebhookEndpointView(
+            row.name, row.url, row.events.split(), bool(row.is_paused), *tx.webhooks.count_undelivered(row.name)
+        )
+        for row in tx.webhooks.list_endpoints()
+    ]
+    return WebhookEndpointList(endpoints, list(EVENT_TYPES))
+
+
+def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> tuple[IssuedSecret, PostCommit]:
+    """Add an endpoint and return its signing secret."""
+    name = parse_name(request.name)
+    if tx.webhooks.get_endpoint(name) is not None:
+        raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
+    if len(tx.webhooks.list_endpoints()) >= MAX_ENDPOINTS:
+        raise NodeError("You can have at most {limit} webhooks. Remove one first.", limit=MAX_ENDPOINTS)
+    url, events = _parse_url(context.config, request.url), _parse_events(request.events)
+    secret, encrypted = _generate_secret(context)
+    tx.webhooks.save_endpoint(WebhookEndpointRow(name, url, events, 0, encrypted))
+    return IssuedSecret(name, secret), PostCommit()
+
+
+def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> tuple[WebhookEndpointList, PostCommit]:
+    """Change an endpoint's URL or filter, or pause or resume it."""
+    row = _require_endpoint(tx, request.name)
+    tx.webhooks.save_endpoint(
+        replace(
+            row,
+            url=row.url if request.url is None else _parse_url(context.config, request.url),
+            events=row.events if request.events is None else _parse_events(request.events),
+            is_paused=row.is_paused if request.is_paused is None else int(request.is_paused),
+        )
+    )
+    return list_webhooks(tx, context, ListWebhooks()), PostCommit(has_webhooks=True)
+
+
+def remove_webhook(
+    tx: Transaction, context: NodeContext, request: RemoveWebhook
+) -> tuple[WebhookEndpointList, PostCommit]:
+    """Delete an endpoint."""
+    tx.webhooks.delete_endpoint(_require_endpoint(tx, request.name).name)
+    return list_webhooks(tx, context, ListWebhooks()), PostCommit()
+
+
+def rotate_secret(
+    tx: Transaction, context: NodeContext, request: RotateWebhookSecret
+) -> tuple[IssuedSecret, PostCommit]:
+    """Replace an endpoint's signing secret and return the new one."""
+    row, (secret, encrypted) = _require_endpoint(tx, request.name), _generate_secret(context)
+    until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
+    tx.webhooks.save_endpoint(replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms))
+    return IssuedSecret(row.name, secret), PostCommit()
+
+
+def send_test(tx: Transaction, context: NodeContext, request: SendTestWebhook) -> tuple[QueuedDeliveries, PostCommit]:
+    """Queue a test event."""
+    event = WebhookEvent(f"msg_{context.env.random_bytes(16).hex()}", TEST_EVENT, context.env.now_ms())
+    tx.webhooks.enqueue(_require_active_endpoint(tx, request.name).name, event)
+    return QueuedDeliveries(1), PostCommit(has_webhooks=True)
+
+
+def redeliver(tx: Transaction, _: NodeContext, request: RedeliverWebhooks) -> tuple[QueuedDeliveries, PostCommit]:
+    """Queue logged events again."""
+    count = tx.webhooks.requeue(_require_active_endpoint(tx, request.name).name, request.event_id)
+    if request.event_id and not count:
+        raise NotFoundError("The delivery log has no event '{id}'.", id=truncate_input(request.event_id))
+    return QueuedDeliveries(count), PostCommit(has_webhooks=True)
+
+
+def list_deliveries(tx: Transaction, _: NodeContext, request: ListWebhookDeliveries) -> WebhookDeliveryList:
+    """Return the latest deliveries."""
+    if request.name:
+        _require_endpoint(tx, request.name)
+    limit = max(0, min(request.limit, MAX_LOG_ROWS))
+    rows = tx.webhooks.list_deliveries(request.name, limit, only_failed=request.only_failed)
+    return WebhookDeliveryList([_build_delivery_view(row) for row in rows])
+
+
+def _build_delivery_view(row: WebhookDeliveryRow) -> WebhookDeliveryView:
+    event, state = row.event, row.state
+    return WebhookDeliveryView(
+        endpoint=row.endpoint,
+        id=event.event_id,
+        type=event.event_type,
+        order=(event.thread_id or b"").hex(),
+        status="pending" if state.next_attempt_ms is not None else "failed" if state.error else "delivered",
+        created_at_ms=event.created_at_ms,
+        attempts=state.attempts,
+        last_attempt_ms=state.last_attempt_ms,
+        next_attempt_ms=state.next_attempt_ms or None,
+        response_status=state.response_status,
+        error=state.error,
+    )
+
+
+def _require_endpoint(tx: Transaction, name: str) -> WebhookEndpointRow:
+    row = tx.webhooks.get_endpoint(name)
+    if row is None:
+        raise NotFoundError("There is no webhook named '{name}'.", name=truncate_input(name))
+    return row
+
+
+def _require_active_endpoint(tx: Transaction, name: str) -> WebhookEndpointRow:
+    row = _require_endpoint(tx, name)
+    if row.is_paused:
+        raise NodeError("The webhook '{name}' is paused. Resume it first.", name=name)
+    return row
+
+
+def _generate_secret(context: NodeContext) -> tuple[str, bytes]:
+    """Return a new secret in the notation of Standard Webhooks, and encrypted for storage."""
+    key = context.env.random_bytes(32)
+    encrypted = keystore.encrypt_secret(context.keys, key, SECRET_LABEL, context.env.random_bytes)
+    return f"whsec_{base64.b64encode(key).decode()}", encrypted
+
+
+def _parse_url(config: NodeConfig, text: str) -> str:
+    """Validate an endpoint's URL. A host name is checked against the address policy at each delivery instead."""
+    url = text.strip()
+    try:
+        parts = urlsplit(url)
+        is_valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and "@" not in parts.netloc
+    except ValueError:
+        is_valid = False
+    if not is_valid or len(url) > MAX_URL_CHARS or not url.isprintable() or " " in url:
+        raise InvalidInputError(
+            "Enter a URL such as https://erp.example/hook, without a user name or password."
+        ).for_field("url")
+    kinds, address = get_address_policy(config, url).kinds, parse_ip(parts.hostname or "")
+    if not kinds or (address is not None and classify_ip(address) not in kinds):
+        raise InvalidInputError(
+            "Webhooks cannot be sent to this address. Use https:// with a public address or, if you run your own "
+            "node, an address on your local network."
+        ).for_field("url")
+    return url
+
+
+def _parse_events(patterns: list[str]) -> str:
+    if not patterns:
+        raise InvalidInputError("Choose at least one event.").for_field("events")
+    for pattern in patterns:
+        if pattern.split() != [pattern] or not fnmatch.filter(EVENT_TYPES, pattern):
+            raise InvalidInputError(
+                "'{name}' is unknown. Choose from: {choices}.",
+                name=truncate_input(pattern),
+                choices=", ".join(("order.*", *EVENT_TYPES)),
+            ).for_field("events")
+    return " ".join(dict.fromkeys(patterns))
+
+
+OPERATIONS = (
+    query(ListWebhooks, list_webhooks),
+    mutation(AddWebhook, add_webhook),
+    mutation(SetWebhook, set_webhook),
+    mutation(RemoveWebhook, remove_webhook),
+    mutation(RotateWebhookSecret, rotate_secret),
+    mutation(SendTestWebhook, send_test),
+    mutation(RedeliverWebhooks, redeliver),
+    query(ListWebhookDeliveries, list_deliveries),
+)

@@ -1,0 +1,134 @@
+"""Serves the admin API: authentication, rate limit, idempotency and the audit log.
+
+Cookies are ignored. A token is checked twice: on arrival, so that a stranger cannot make the node read a body or take
+the write lock, and in the transaction that does the work, so that no request takes effect after a revocation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
+
+import msgspec
+from aiohttp import hdrs, web
+
+from coopnode.accounts import audit
+from coopnode.accounts.rpc_schemas import AuditChannel
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import ApiRequest
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.integrations import idempotency, tokens
+from coopnode.integrations.schemas import AdminOrder, StockBatchResult
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
+from coopnode.storage import StorageError, Transaction
+from coopnode.storage.tables.api_tokens import IdempotencyRecord
+from coopnode.web.api.admin import handlers
+from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
+from coopnode.web.api.admin.handlers import HANDLERS, ApiCall
+from coopnode.web.api.endpoints import JSON
+from coopnode.web.api.routing import Handler, parse_json_body, parse_query
+from coopnode.web.middleware import responses
+from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
+
+LAST_USED_INTERVAL_MS = 60_000
+
+
+@dataclass(frozen=True, slots=True)
+class _ParsedRequest:
+    endpoint: AdminEndpoint[Any]
+    secret: str
+    address: str
+    path: Mapping[str, str]
+    params: ApiRequest
+    """The query string or the body."""
+    fingerprint: idempotency.RequestFingerprint | None
+
+
+def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
+    """Return the routes of the admin API."""
+    get_limiter = cache(ClientRateLimiter)  # the setting can change while the node runs
+    for endpoint in ADMIN_ENDPOINTS:
+        yield web.route(endpoint.method, endpoint.path, _create_handler(node, endpoint, get_limiter))
+
+
+def _create_handler(
+    node: NodeRuntime, endpoint: AdminEndpoint[Any], get_limiter: Callable[[int], ClientRateLimiter]
+) -> Handler:
+    async def handle(request: web.Request) -> web.Response:
+        context, now_ms = node.context, node.context.env.now_ms()
+        scheme, _, secret = request.headers.get(hdrs.AUTHORIZATION, "").partition(" ")
+        secret = secret.strip() if scheme.lower() == "bearer" else ""
+        token = await node.read(tokens.authorize, secret, endpoint.scopes, now_ms)
+        headers = {"Cache-Control": "no-store"}
+        if per_minute := context.config.api_requests_per_minute:
+            quota = get_limiter(per_minute).acquire(token.token_hash.hex(), context.env.monotonic_ms())
+            headers |= quota.to_headers()
+            if quota.wait_ms:
+                message = Message("Too many requests. Wait a moment and try again.")
+                rejection = responses.error_response(request, 429, "too_many_requests", message)
+                rejection.headers.update(headers)
+                return rejection
+        if now_ms - (token.last_used_ms or 0) >= LAST_USED_INTERVAL_MS:
+            with suppress(StorageError):  # reading works on a full disk
+                await node.write_without_sync(lambda tx: tx.api_tokens.touch(token.token_hash, now_ms))
+        context.require_membership()
+        parsed = await _parse_request(request, endpoint, secret)
+        if endpoint.is_mutating:
+            response = await node.run_action(lambda tx: _write(tx, context, parsed))
+        else:
+            response = await node.read(_read, context, parsed)
+        response.headers.update(headers)
+        return response
+
+    handle.__doc__ = endpoint.summary
+    return handle
+
+
+async def _parse_request(request: web.Request, endpoint: AdminEndpoint[Any], secret: str) -> _ParsedRequest:
+    if endpoint.is_mutating:  # the middleware would reject the response only after the change
+        responses.require_acceptable(request, JSON)
+    if "%00" in request.raw_path:  # PostgreSQL cannot compare such a text
+        raise InvalidInputError("Invalid request: a text contains invalid characters.")
+    path, fingerprint = dict(request.match_info), None
+    if endpoint.body_type is None:
+        params = parse_query(request, endpoint.query_type)
+    else:
+        params = await parse_json_body(request, endpoint.body_type)
+    if endpoint.is_mutating and (key := request.headers.get("Idempotency-Key")) is not None:
+        canonical = msgspec.json.encode([endpoint.name, path, params], order="sorted")
+        fingerprint = idempotency.compute_fingerprint(secret, key, canonical)
+    return _ParsedRequest(endpoint, secret, get_client_address(request), path, params, fingerprint)
+
+
+def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
+    tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())
+    result = HANDLERS[request.endpoint](ApiCall(tx, context, request.path), request.params)
+    if isinstance(result, OrderDocumentFile):
+        headers = {"Content-Disposition": f'attachment; filename="{result.filename}"'}
+        return web.Response(body=result.content, content_type=result.media_type, headers=headers)
+    return web.Response(body=msgspec.json.encode(result), content_type=JSON)
+
+
+def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> tuple[web.Response, PostCommit]:
+    now_ms, call, fingerprint = context.env.now_ms(), ApiCall(tx, context, request.path), request.fingerprint
+    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, now_ms)
+    if fingerprint and (previous := idempotency.find_previous(tx, fingerprint, now_ms)):
+        body = previous.response or msgspec.json.encode(handlers.get_order(call))
+        return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"}), PostCommit()
+    result = HANDLERS[request.endpoint](call, request.params)
+    body = msgspec.json.encode(result)
+    if fingerprint:
+        stored = None if isinstance(result, AdminOrder) else body  # a copy would outlive the customer's erasure
+        tx.api_tokens.save_request(IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored))
+    target = {"sku": ",".join(level.sku for level in result.levels)} if isinstance(result, StockBatchResult) else {}
+    action, described = request.endpoint.name.removeprefix("admin_"), audit.describe_target({**request.path, **target})
+    audit.record_event(
+        tx, now_ms, audit.AuditEvent(AuditChannel.API, token.name, action, described, address=request.address)
+    )
+    return web.Response(body=body, content_type=JSON), call.post_commit
