@@ -249,6 +249,8 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "admin-moderation": "/admin/moderation",
         "admin-moderation-form": "/admin/moderation/new",
         "admin-moderation-log": "/admin/moderation/log",
+        "admin-tokens": "/admin/tokens",
+        "admin-webhooks": "/admin/webhooks",
         "own-discounts": "/admin/discounts",
         "own-treasury": "/admin/treasury",
         "own-statement": "/admin/treasury/statement",

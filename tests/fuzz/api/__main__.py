@@ -7,9 +7,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.fuzz.api.runner import run_schemathesis
+from tests.fuzz.api.runner import fuzz_admin_api, run_schemathesis
 
-with tempfile.TemporaryDirectory() as folder:
-    code, report = asyncio.run(run_schemathesis(Path(folder), *(sys.argv[1:] or ("--max-examples", "500"))))
-sys.stdout.write(report)
-sys.exit(code)
+for fuzz in (fuzz_admin_api, run_schemathesis):
+    with tempfile.TemporaryDirectory() as folder:
+        code, report = asyncio.run(fuzz(Path(folder), *(sys.argv[1:] or ("--max-examples", "500"))))
+    sys.stdout.write(report)
+    if code:
+        sys.exit(code)

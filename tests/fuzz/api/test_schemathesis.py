@@ -4,13 +4,21 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
 from coopnode.web.api.endpoints import ENDPOINTS
-from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, run_schemathesis
+from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, fuzz_admin_api, run_schemathesis
 
 
 @pytest.mark.slow
 async def test_api_conforms_to_openapi_schema(tmp_path: Path) -> None:
     code, report = await run_schemathesis(tmp_path, "--max-examples", "5")
     assert code == 0, report
-    total = len(ENDPOINTS) - 1  # Schemathesis excludes the operation that serves the schema
-    assert f"{total - len(EXCLUDED_OPERATIONS)} selected / {total} total" in report
+    public = len(ENDPOINTS) - 1  # Schemathesis excludes the operation that serves the schema
+    assert f"{public - len(EXCLUDED_OPERATIONS)} selected / {public + len(ADMIN_ENDPOINTS)} total" in report
+
+
+@pytest.mark.slow
+async def test_admin_api_conforms_to_openapi_schema(tmp_path: Path) -> None:
+    code, report = await fuzz_admin_api(tmp_path, "--phases", "fuzzing", "--max-examples", "3")
+    assert code == 0, report
+    assert f"{len(ADMIN_ENDPOINTS)} selected" in report

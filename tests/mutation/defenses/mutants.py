@@ -1041,6 +1041,48 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/integrations/tokens.py",
+        (
+            "if scope not in token.scopes.split()]",
+            "if False]",
+            "unit/integrations/test_api_access.py::test_every_operation_as_every_role_and_as_a_stranger",
+        ),
+        (
+            'hashlib.sha256(secret.encode(errors="replace")).digest()',
+            'secret.encode(errors="replace")',
+            "unit/integrations/test_api_access.py::test_secret_is_neither_stored_nor_logged",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/api/admin/server.py",
+        (
+            "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, now_ms)",
+            "    token = tx.api_tokens.list_all()[0]",
+            "unit/integrations/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
+        ),
+        (
+            "None if isinstance(result, AdminOrder) else body",
+            "body",
+            "unit/integrations/test_api_operations.py::test_replay_does_not_outlive_erasure",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/admin/integrations.py",
+        (
+            "add_token, _PERMISSION, fresh=True)",
+            "add_token, _PERMISSION)",
+            "unit/web/admin/test_integrations.py::test_secrets_need_fresh_authentication",
+        ),
+    ),
+    *_in_file(
+        "coopnode/integrations/webhooks.py",
+        (
+            "public if config.hosting_url else public | _LOCAL_KINDS",
+            "public | _LOCAL_KINDS",
+            "unit/integrations/test_webhooks.py::test_hosted_seller_cannot_reach_the_hosts_network",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/api/webhooks.py",
         (
             "        if not webhooks.verify_webhook(settings, secret, request.headers, body):",

@@ -13,6 +13,7 @@ import pytest
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
+from coopnode.integrations.rpc_schemas import AddApiToken
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.node.hosting import archive_encryption
 from coopnode.node.hosting.supervisor import TenantSupervisor
@@ -139,6 +140,24 @@ async def test_form_post_reaches_the_tenant(nodes: tuple[RunningNode, RunningNod
     assert saved.headers["Location"].startswith("/at/mill/admin/stock")
     inventory, _ = await tenant.node.read(rpc(ListInventory), tenant.node.context)
     assert [item["sku"] for item in inventory["listings"]] == ["P1"]
+
+
+async def test_admin_api_reaches_the_tenant(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
+    host, tenant, supervisor = nodes
+    hosts, tenants = [
+        (await server.node.execute(AddApiToken("till", role="catalog"))).secret for server in (host, tenant)
+    ]
+
+    async def call(method: str, token: str, path: str = "products/a%2Fb") -> int:
+        headers = {"Authorization": f"Bearer {token}"}
+        return (
+            await host.request(method, f"/at/mill/api/v1/admin/{path}", json={"title": "Jug"}, headers=headers)
+        ).status
+
+    assert await call("PUT", hosts) == 401
+    assert [await call(method, tenants) for method in ("PUT", "PATCH", "GET", "DELETE", "GET")] == [200] * 4 + [404]
+    supervisor.passphrase = "seven brown loaves"
+    assert await call("POST", tenants, "stock") == 503, "a till tries again once the shop is unlocked"
 
 
 async def test_host_cookies_are_not_forwarded(

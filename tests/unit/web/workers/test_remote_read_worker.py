@@ -13,9 +13,11 @@ from typing import Any
 import aiohttp
 import pytest
 
+from coopnode.client.admin import AdminClient
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.integrations.rpc_schemas import AddApiToken
 from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.storage import StorageError, database
 from coopnode.web.middleware import connection_limits
@@ -98,6 +100,10 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
             while await count_products("q=hammer") < 2:
                 pass
             assert (await fetch("/members"))[0] == 200, "proxied to the node"
+            token = (await node.node.execute(AddApiToken("till", role="catalog"))).secret
+            await asyncio.to_thread(AdminClient(url, token).set_stock, "b", 3)
+            assert (await asyncio.to_thread(AdminClient(url, token).get_product, "b")).quantity == 3
+            assert (await fetch("/api/v1/admin/products/b"))[0] == 401, "the response to the token was not cached"
 
             postgres.get_server().stop()
             while await fetch("/readyz") != (503, "The node's PostgreSQL database is not responding.\n"):
