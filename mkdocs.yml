@@ -47,6 +47,7 @@ nav:
       - sellers/products.md
       - sellers/pricing.md
       - sellers/feeds.md
+      - sellers/till-and-erp.md
       - sellers/orders.md
       - sellers/payments.md
       - sellers/bank-statements.md
