@@ -326,9 +326,7 @@ async def test_unknown_and_internal_paths_are_refused(nodes: tuple[RunningNode, 
     assert "temporarily unavailable" in closed.text
 
 
-async def test_tenant_exports_its_node(
-    nodes: tuple[RunningNode, RunningNode, FakeSupervisor], monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_tenant_exports_its_node(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
     host, tenant, supervisor = nodes
     cookie, form = await log_in(host, tenant)
     headers = {"Cookie": cookie, "Origin": host.url}
@@ -341,12 +339,16 @@ async def test_tenant_exports_its_node(
     assert "attachment" in sent.headers["Content-Disposition"]
     assert tenant_export.HOST_COMMAND_HEADER not in sent.headers
 
-    # The export contains the keys, so it requires a recent login.
-    monkeypatch.setattr(tenant_export, "RECENT_LOGIN_MS", 0)
-    assert "Export and download" not in (await host.get("/at/mill/admin/move", headers=headers)).text
-    rejected = await host.request("POST", "/at/mill/admin/move", data={"form": form, "code": code}, headers=headers)
-    assert rejected.status == 403
-    assert "For security, log out and log in again" in rejected.text
+    # The export contains the keys, so it requires fresh authentication, which must work behind the proxy.
+    await tenant.node.write(lambda tx: tx.connection.execute("UPDATE sessions SET fresh_until_ms = 0").rowcount)
+    prompt = await host.request("POST", "/at/mill/admin/move", data={"form": form, "code": code}, headers=headers)
+    assert (prompt.status, 'action="/at/mill/admin/confirm"' in prompt.text) == (401, True)
+    fields = dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', prompt.text))
+    fields["token"] = await tenant.node.write(admin_sessions.create_login_token, tenant.node.context.env)
+    confirmed = await host.request("POST", "/at/mill/admin/confirm", data=fields, headers=headers)
+    assert (confirmed.status, confirmed.headers["Location"]) == (307, "/at/mill/admin/move")
+    headers["Cookie"] = confirmed.headers["Set-Cookie"].partition(";")[0]
+    assert (await host.request("POST", "/at/mill/admin/move", data=fields, headers=headers)).text == sent.text
 
     closed = await host.request("POST", "/at/mill/admin/move/close", data={"form": form}, headers=headers)
     assert (closed.status, closed.headers["Location"], supervisor.removed) == (303, "/at/mill/", "mill")

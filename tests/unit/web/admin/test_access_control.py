@@ -1,0 +1,177 @@
+"""Calls every admin route in the router as every role and as a stranger.
+
+The expected access is written by hand and does not use `coopnode.accounts.permissions`. A new route needs a row here.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.accounts.permissions import Role
+from coopnode.accounts.rpc_schemas import AddUser
+from coopnode.web.app import create_app
+from coopnode.web.middleware import admin_sessions
+from tests.unit.web.admin.test_admin_pages import AdminSession
+from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
+
+USERS = {
+    "O": (Role.OWNER, False),
+    "M": (Role.MANAGER, False),
+    "F": (Role.FULFILLMENT, False),
+    "C": (Role.CATALOG, False),
+    "A": (Role.ACCOUNTANT, False),
+    "V": (Role.CATALOG, True),
+}
+"""Each role without the right to vote, and V, a catalog editor who has it."""
+ALL = "OMFCAV"
+FRESH = "!"
+ACCESS = {
+    # Path: (who may GET, who may POST). The longest prefix applies; "=" asks for the exact path, and "!" marks forms
+    # that need fresh authentication.
+    "=/admin": (ALL, ""),
+    "/admin/account": (ALL, ALL + FRESH),
+    "/admin/account/sessions": ("", ALL),
+    "/admin/confirm": ("", ALL),
+    "/admin/logout": ("", ALL),
+    "/admin/users": ("OM", "O!"),
+    "/admin/audit-log": ("O", ""),
+    # Products
+    "/admin/stock": (ALL, "OMCV"),
+    "/admin/stock/quantity": ("", "OMFCV"),
+    "/admin/stock/import": ("OMCV", "OMCV"),
+    "/admin/feeds": ("OMCV", "OMCV"),
+    "/admin/discounts": (ALL, "OMCV"),
+    "/admin/storefront": ("", "OMCV"),
+    "/admin/storefronts": (ALL, "OMCV"),
+    "/admin/storefronts/items": ("OMCV", "OMCV"),
+    "/admin/storefronts/mark-paid": ("", "OMA"),
+    # Orders. The form of an order checks a permission for each action; see test_users.py.
+    "/admin/orders": ("OMFA", "OMF"),
+    "=/admin/orders/{order}": ("OMFA", "OMFA"),
+    "/admin/orders/{order}/edit": ("OMF", "OMF"),
+    "/admin/orders/{order}/erase": ("", "OM"),
+    "/admin/orders/{order}/refund": ("", "OMA"),
+    "/admin/orders/{order}/invoice": ("", "OMA"),
+    "/admin/orders/{order}/new-invoice": ("OMA", "OMA"),
+    "/admin/orders/bulk/print": ("OMFA", "OMFA"),
+    # Money
+    "/admin/payments": ("OMA", "O!"),
+    "/admin/bank": ("OMA", "OMA"),
+    "/admin/taxes": ("OMA", "OMA"),
+    "/admin/invoice-settings": ("OMA", "OMA"),
+    "/admin/treasury": ("OMA", "OMA"),
+    "/admin/treasury/direct-debit/{action}": ("", "O!"),
+    # Purchasing
+    "/admin/shopping-lists": ("OMA", "OM"),
+    "/admin/reorder": ("OMA", "OM"),
+    "/admin/group-buys": ("OMA", "OM"),
+    "/admin/rfqs": ("OMA", "OM"),
+    "/admin/rooms": ("OMA", "OM"),
+    "/admin/calendar": ("", "OM"),
+    # Governance
+    "/admin/propose": ("V", "V"),
+    "/admin/votes": ("V", "V"),
+    "/admin/votes/{id}/export": ("OMV", ""),
+    "/admin/proxy": ("V", "V"),
+    "/admin/reconvene": ("", "V"),
+    "/admin/guides": ("V", "V"),
+    "/admin/invitations": ("V", "V"),
+    "/admin/successor": ("OMV", "V!"),
+    "/admin/successor/invite": ("", "V"),
+    "/admin/moderation": ("OM", "OM"),
+    "/admin/moderation/hold": ("", "V"),
+    # Settings
+    "/admin/health": ("OM", "OM"),
+    "/admin/profile": ("OM", "OM"),
+    "/admin/testimonials": ("", "OM"),
+    "/admin/shipping": ("OM", "OM"),
+    "/admin/guests": ("OM", "OM"),
+    "/admin/legal": ("OM", "OM"),
+    "/admin/settings": ("O", "O!"),
+    "/admin/settings/general": ("OM", "OM"),
+    "/admin/settings/restart": ("", "OM"),
+    "/admin/settings/confirm": ("", "O"),
+    "/admin/settings/email/test": ("", "O"),
+    "/admin/settings/address/test": ("", "O"),
+    "/admin/settings/backups/create": ("", "O"),
+    "/admin/move": ("O", "O!"),
+    "/admin/tokens": ("O", "O!"),
+    "/admin/tokens/revoke": ("", "O"),
+    "/admin/webhooks": ("O", "O"),
+}
+PATH_VALUES = {"decision": ["ignore"], "action": ["grant", "setup"], "kind": ["order", "packing-slip"]}
+"""Candidates for path parameters that must match a pattern."""
+
+
+@pytest.fixture
+async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = LocalCoop(tmp_path)
+    async with running_node(coop.create("Anna's Tools")[0]) as server:
+        yield server
+    coop.close()
+
+
+async def start_session(node: RunningNode, username: str, *, is_fresh: bool = False) -> AdminSession:
+    env = node.node.context.env
+    token = await node.node.write(
+        lambda tx: admin_sessions.create_session(tx, env, "test", tx.users.find(username), is_fresh=is_fresh)
+    )
+    return AdminSession(node, token, admin_sessions.get_csrf_token(token))
+
+
+def list_admin_routes(node: RunningNode) -> list[tuple[str, str, str]]:
+    """Return the method, the pattern and a matching path of each route, with the logout last."""
+    routes = []
+    for route in create_app(node.node).router.routes():
+        assert route.resource is not None
+        pattern, regex = route.resource.canonical, route.resource.get_info().get("pattern")
+        if route.method == "HEAD" or not f"{pattern}/".startswith("/admin/"):
+            continue
+        paths = [pattern]
+        for name in re.findall(r"{(\w+)}", pattern):
+            paths = [path.replace(f"{{{name}}}", value) for path in paths for value in PATH_VALUES.get(name, ["1"])]
+        paths = [path for path in paths if regex is None or regex.fullmatch(path)]
+        assert paths, f"add a value for {pattern} to PATH_VALUES"
+        routes += [(route.method, pattern, path) for path in paths]
+    return sorted(routes, key=lambda route: route[1] == "/admin/logout")
+
+
+def get_expected_access(method: str, pattern: str) -> str | None:
+    prefixes = [prefix for prefix in ACCESS if f"{pattern}/".startswith(f"{prefix}/")]
+    row = ACCESS.get(f"={pattern}") or ACCESS.get(max(prefixes, key=len, default=""))
+    return None if row is None else row[method == "POST"]
+
+
+def is_denied(response: HttpResponse) -> bool:
+    return response.status == 403 and "You do not have permission" in response.text
+
+
+def is_confirmation(response: HttpResponse) -> bool:
+    return response.status == 401 and "Confirm that it is you" in response.text
+
+
+async def test_every_admin_route_admits_only_its_roles(node: RunningNode) -> None:
+    sessions = {}
+    for letter, (role, can_vote) in USERS.items():
+        await node.node.execute(AddUser(letter, role, can_vote))
+        sessions[letter] = await start_session(node, letter.lower())
+    routes, mismatches = list_admin_routes(node), []
+    assert len(routes) > 140
+    for method, pattern, path in routes:
+        stranger = await node.request(method, path, headers={"Origin": node.url})
+        is_sent_to_login = stranger.status == 303 and stranger.headers["Location"].startswith("/login?")
+        assert is_sent_to_login if method == "GET" else stranger.status == 401, f"{method} {path}"
+        responses = {
+            letter: await (session.get(path) if method == "GET" else session.post_form(path))
+            for letter, session in sessions.items()
+        }
+        admitted = {letter: response for letter, response in responses.items() if not is_denied(response)}
+        actual = "".join(admitted) + FRESH * any(map(is_confirmation, admitted.values()))
+        expected, statuses = get_expected_access(method, pattern), {response.status for response in admitted.values()}
+        if actual != expected or 500 in statuses:
+            mismatches.append(f"{method} {pattern}: expected {expected}, admitted {actual} with {statuses}")
+    assert not mismatches, "\n".join(mismatches)
