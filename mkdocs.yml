@@ -72,6 +72,7 @@ nav:
       - operators/https.md
       - operators/behind-a-router.md
       - operators/command-line.md
+      - operators/users.md
       - operators/backups.md
       - operators/guest-data.md
       - operators/places-and-maps.md

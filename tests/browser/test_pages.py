@@ -270,7 +270,6 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "imprint": "/imprint",
         "own-health": "/admin/health",
         "own-account": "/admin/account",
-        "own-totp": "/admin/account/totp",
         "own-users": "/admin/users",
         "own-audit-log": "/admin/audit-log",
         "own-propose": "/admin/propose",

@@ -100,8 +100,8 @@ class AdminAuth:
         """
 
         async def handle(request: web.Request) -> web.StreamResponse:
-            is_permitted = (await self.require_login(request)).can(permission)
-            if max_bytes is not None and is_permitted:
+            current = await self.require_login(request)
+            if max_bytes is not None and current.can(permission):
                 request = request.clone(client_max_size=max_bytes)
             form = await read_form(request)
             # Checked again because a client can hold back the body until its user has been removed.

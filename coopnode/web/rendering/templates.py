@@ -47,6 +47,11 @@ CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Seq
 SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
 """Request key for a session token that has replaced the one in the cookie."""
 MAX_DASHBOARD_CHANGES = 5
+ACCOUNT_TEMPLATES = frozenset(
+    f"admin/{name}.html"
+    for name in ("login", "confirm", "account", "totp", "recovery_codes", "users", "user_invitation", "audit_log")
+)
+"""Pages that work before the node has a co-op."""
 LANGUAGE_COOKIE = "language"
 CART_PATH = "/cart"
 ContextBuilder = Callable[[Transaction, CatalogReader], Json]
@@ -170,9 +175,10 @@ async def render_page(
     """
     visitor = get_visitor(request, node)
     membership = node.context.membership
-    if membership is None and request.path.startswith("/admin"):
+    needs_coop = membership is None and template not in ACCOUNT_TEMPLATES
+    if needs_coop and request.path.startswith("/admin"):
         return see_other("/admin/coop")
-    if membership is None and not request.path.startswith("/login"):
+    if needs_coop:
         return _render_html(visitor, 200, "no_coop.html", node=node.context.config.name)
 
     def render(tx: Transaction) -> web.Response:

@@ -1032,6 +1032,74 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/web/admin/auth.py",
+        (
+            "        if not self.can(request, permission):",
+            "        if False:",
+            "unit/web/admin/test_access_control.py::test_every_admin_route_admits_only_its_roles",
+        ),
+        (
+            "removed.\n            request[_STATE_KEY] = _AdminRequest(await self.require_login(request))",
+            "removed.\n            request[_STATE_KEY] = _AdminRequest(current)",
+            "unit/web/admin/test_users.py::test_user_removed_during_a_request_cannot_finish_it",
+        ),
+        (
+            "            raise _StaleAuthenticationError\n",
+            "            pass\n",
+            "unit/web/admin/test_users.py::test_stolen_session_cannot_change_credentials_or_bank_details",
+        ),
+        (
+            "        state.is_sensitive = True\n",
+            "",
+            "unit/web/admin/test_users.py::test_form_is_kept_across_the_confirmation_and_the_owner_is_notified",
+        ),
+    ),
+    *_in_file(
+        "coopnode/accounts/users.py",
+        (
+            "    if changed.is_disabled:\n",
+            "    if False:\n",
+            "unit/web/admin/test_users.py::test_changes_to_a_user_apply_at_once",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/admin/authenticator.py",
+        (
+            "        self._password_throttle.begin_attempt(client, now_ms)\n",
+            "",
+            "unit/web/admin/test_users.py::test_only_the_guesser_is_slowed_down",
+        ),
+        (
+            "        self._code_throttle.begin_attempt(user.password_hash, now_ms)\n",
+            "",
+            "unit/web/admin/test_users.py::test_codes_cannot_be_guessed_from_many_addresses",
+        ),
+    ),
+    *_in_file(
+        "coopnode/accounts/totp.py",
+        (
+            "    if step is None or step <= user.totp_step:",
+            "    if step is None:",
+            "unit/web/admin/test_users.py::test_codes_work_only_once",
+        ),
+    ),
+    *_in_file(
+        "coopnode/accounts/passkeys.py",
+        (
+            "    if stored is None or passkey.challenge_ms <= stored.challenge_ms:",
+            "    if stored is None:",
+            "browser/test_accounts.py::test_passkey_logs_in_and_confirms",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/admin_sessions.py",
+        (
+            "    tx.sessions.delete_for_user(session.user_id)\n",
+            "",
+            "unit/web/admin/test_users.py::test_changed_password_ends_other_sessions",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/admin/login.py",
         (
             '    return path if path == ADMIN_HOME or path.startswith(("/admin/", "/admin?", '

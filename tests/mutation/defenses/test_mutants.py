@@ -28,7 +28,6 @@ SELF_CHECKING_TESTS = {
     "test_flood_yields_to_the_event_loop",
     "test_large_burst_is_paced",
     "test_nftables_example_limits_connections_per_client",
-    "test_passphrase_guessing_is_throttled",
     "test_redirects_are_never_followed",
     "test_rejections_are_written_in_batches",
     "test_search_flood_does_not_delay_other_clients",

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from coopnode.accounts.audit import SENSITIVE_OPERATIONS
 from coopnode.node.registry import OPERATIONS
 from tests.unit.cli.runner import NodeCli
@@ -22,7 +24,7 @@ def test_users_are_managed_and_audited(tmp_path: Path) -> None:
     assert "last owner" in cli.run_failing("user", "remove", "owner")
     assert "no user named 'tom'" in cli.run_failing("user", "reset", "tom")
     assert "Removed ben." in cli.invoke("user", "remove", "ben").output
-    cli.run_json("invoice", "settings", "--iban", IBAN)
+    cli.run_json("invoice", "settings", "set", "--iban", IBAN)
 
     entries = cli.run_json("user", "audit", "--sensitive", "--channel", "cli")["entries"]
     assert [entry["target"] for entry in entries] == [
@@ -35,6 +37,7 @@ def test_users_are_managed_and_audited(tmp_path: Path) -> None:
     assert ("failed" in listed, IBAN in listed) == (True, False)
 
 
+@pytest.mark.long
 def test_login_link_names_its_user(tmp_path: Path) -> None:
     cli = NodeCli(tmp_path).init_node()
     with cli.run_node():

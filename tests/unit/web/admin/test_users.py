@@ -8,19 +8,25 @@ import re
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from coopnode.accounts import audit
 from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser, ListAuditEntries, ListUsers, RemoveUser, SetUser
+from coopnode.common.errors import NotFoundError
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.node.notifications import security
+from coopnode.node.rpc_schemas import LoginLink
 from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings
 from coopnode.sales.payments.rpc_schemas import ListPaymentMethods
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.admin.order_forms import get_required_permission
+from coopnode.web.control_socket import ControlServer
 from coopnode.web.middleware import admin_sessions
+from coopnode.web.shop.goal_rooms import NEW_GOAL_PATH
+from coopnode.web.shutdown import ShutdownController
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_access_control import is_confirmation, is_denied, start_session
 from tests.unit.web.admin.test_admin_pages import (
@@ -348,7 +354,7 @@ async def test_public_pages_offer_only_what_the_user_may_do(node: RunningNode) -
         False,
         True,
     ]
-    assert [(await user.get("/rooms/new")).status for user in (ben, ida)] == [303, 200]
+    assert [(await user.get(NEW_GOAL_PATH)).status for user in (ben, ida)] == [303, 200]
     assert is_denied(await ida.post_form("/cart/checkout"))
 
 
@@ -365,7 +371,32 @@ async def test_local_names_reach_the_admin_pages(node: RunningNode, host: str, s
     )
 
 
+async def test_account_pages_work_without_a_coop(owner: AdminSession) -> None:
+    context = owner.node.node.context
+    with patch.object(type(context), "membership", None):
+        session = to_session(owner.node, await log_in(owner.node))
+        assert await is_logged_in(session)
+        assert is_confirmation(await submit(session, "/admin/account/password", new_password=NEW_PASSWORD))
+
+
 # Audit log
+
+
+async def test_commands_are_audited(node: RunningNode) -> None:
+    dispatch = ControlServer(node.node, ShutdownController())._dispatch
+    await dispatch("user.add", {"username": "ben", "role": "catalog"})
+    await dispatch("user.list", {})
+    link = await dispatch("login", {"username": "ben"})
+    assert isinstance(link, LoginLink)
+    assert "logs you in as ben" in parse_page(await node.get(link.urls[0].removeprefix(node.url))).text
+    with pytest.raises(NotFoundError):
+        await dispatch("user.remove", {"username": "tom"})
+    entries = (await node.node.execute(ListAuditEntries(channel="cli"))).entries
+    assert [(entry.action, entry.outcome, entry.is_sensitive) for entry in entries] == [
+        ("user.remove", "failed", False),
+        ("login", "ok", False),
+        ("user.add", "ok", True),
+    ]
 
 
 async def test_audit_log_says_who_did_what_and_nothing_else(owner: AdminSession) -> None:
@@ -383,7 +414,7 @@ async def test_audit_log_says_who_did_what_and_nothing_else(owner: AdminSession)
         ("owner", "account.set_password", "/admin/account/password", "ok"),
         ("ben", "inventory.set_quantity", "/admin/stock/quantity sku=h", "failed"),
         ("ben", "guests.erase_guest", "/admin/guests/erase", "denied"),
-        ("owner", "guests.erase_guest", "/admin/guests/erase", "ok"),
+        ("owner", "guests.erase_guest", "/admin/guests/erase", "failed"),
         ("owner", "login.password", "/login", "failed"),
     ]
     for query, count in {
