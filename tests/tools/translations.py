@@ -67,6 +67,7 @@ ERROR_CONSTRUCTORS = (
     "UnreadableFileError",
 )
 ERROR_SOURCES = (
+    "coopnode/accounts",
     "coopnode/catalog/barcode_lookup.py",
     "coopnode/common/image_processing.py",
     "coopnode/common/money.py",
