@@ -72,8 +72,8 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     await expect(page.get_by_text("from 3 shops")).to_be_visible()
     for option in await page.get_by_label(re.compile("parcel", re.IGNORECASE)).all():
         await option.check()
-    await page.get_by_label("City").fill("47.003, 8.3")
-    await page.get_by_role("button", name="Update cart").last.click()
+    await page.get_by_label("Town or postal code").fill("47.003, 8.3")
+    await page.keyboard.press("Tab")  # the cart updates itself
     await page.get_by_label(re.compile("one delivery from wheels")).check()
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")

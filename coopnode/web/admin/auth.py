@@ -331,11 +331,7 @@ class AdminAuth:
         def build_with_flash(tx: Transaction, catalog: CatalogReader) -> Json:
             return {"done": get_flash_message(request.query.get("done", "")), **build(tx, catalog)}
 
-        response = await templates.render_page(
-            self.node, self.cache, request, template, build_with_flash, status=status
-        )
-        response.headers["Content-Security-Policy"] = templates.ADMIN_CSP
-        return response
+        return await templates.render_page(self.node, self.cache, request, template, build_with_flash, status=status)
 
 
 def set_session_cookie(

@@ -35,7 +35,12 @@ from coopnode.web.middleware.rate_limit import get_client_address, get_client_ke
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.middleware.responses import ADMIN_API_PATH
 from coopnode.web.rendering import templates
-from coopnode.web.rendering.templates import LANGUAGE_COOKIE, get_cart_cookie_name
+from coopnode.web.rendering.templates import (
+    LANGUAGE_COOKIE,
+    get_cart_cookie_name,
+    get_orders_cookie_name,
+    get_return_cookie_name,
+)
 from coopnode.web.workers.proxy_to_node import (
     CHUNK_BYTES,
     PROXY_TIMEOUT,
@@ -186,6 +191,8 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
         admin_sessions.get_session_cookie_name(member_id),
         admin_sessions.get_device_cookie_name(member_id),
         get_cart_cookie_name(member_id),
+        get_orders_cookie_name(member_id),
+        get_return_cookie_name(member_id),
     )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)
     # Request an uncompressed response because it is rewritten here and compressed afterwards. Without `Via`, remote

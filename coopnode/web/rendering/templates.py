@@ -38,10 +38,8 @@ from coopnode.web.shop import json_ld
 
 DEFAULT_CSP = (
     "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; form-action 'self'; base-uri 'none'; "
-    "frame-ancestors 'none'"
+    "connect-src 'self'; frame-ancestors 'none'"
 )
-ADMIN_CSP = f"{DEFAULT_CSP}; connect-src 'self'"
-"""CSP for admin pages, where a script may autosave forms."""
 CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
 """Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
 SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
@@ -76,6 +74,16 @@ def get_request_language(request: web.Request) -> str:
 def get_cart_cookie_name(member_id: bytes) -> str:
     """Return the name of the cart cookie, which is scoped to `CART_PATH`."""
     return f"cart_{member_id.hex()[:12]}"
+
+
+def get_orders_cookie_name(member_id: bytes) -> str:
+    """Return the name of the cookie with a guest's order history, which is scoped to `CART_PATH`."""
+    return f"orders_{member_id.hex()[:12]}"
+
+
+def get_return_cookie_name(member_id: bytes) -> str:
+    """Return the name of the session cookie that holds the access token while the buyer is at a payment provider."""
+    return f"pay_{member_id.hex()[:12]}"
 
 
 def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:

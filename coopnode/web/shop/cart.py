@@ -50,10 +50,11 @@ from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, render_page
+from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, get_return_cookie_name, render_page
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order, wait_for_payment_links
 from coopnode.web.services.locations import LocationLookup, look_up_location
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
+from coopnode.web.shop.order_history import remember_checkout
 from coopnode.web.shop.storefronts import get_storefront_path
 
 CART_COOKIE_MAX_AGE_S = 30 * 86_400
@@ -94,7 +95,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "cart": cart,
                 "location": location,
                 "alternatives": find_alternatives(tx, catalog, estimate.seller_carts),
-                "countries": _get_seller_countries(catalog, estimate.seller_carts),
+                "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
                 "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
                 "shop_path": "/" if via is None else get_storefront_path(via.member_id, via.storefront),
@@ -256,6 +257,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
         must_pay = await node.read(cart_checkout.is_payment_expected, node.context, form["access_token"])
         next_path = f"/order/{form['access_token']}{'/pay' if must_pay else ''}"
         response = save_cart(request, remaining, see_other(next_path, remaining=str(len(remaining.items))))
+        if seat == buyer_automation.GUEST_SEAT:
+            remember_checkout(node, request, response, form["access_token"])
         await prepare_payment(node, request, response, form["access_token"])
         return response
 
@@ -296,18 +299,13 @@ async def prepare_payment(node: NodeRuntime, request: web.Request, response: web
     if await node.read(cart_checkout.is_payment_expected, node.context, access_token):
         await wait_for_payment_links(node, access_token)
         response.set_cookie(
-            get_return_cookie_name(node),
+            get_return_cookie_name(node.context.member_id),
             access_token,
             path=RETURN_PATH,
             httponly=True,
             samesite="Lax",
             secure=csrf.is_https(request, node.context.config.public_url),
         )
-
-
-def get_return_cookie_name(node: NodeRuntime) -> str:
-    """Return the name of the session cookie that holds the access token while the buyer is at a payment provider."""
-    return f"pay_{node.context.member_id.hex()[:12]}"
 
 
 def _get_origin(request: web.Request, public_url: str) -> str:

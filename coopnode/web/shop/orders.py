@@ -38,10 +38,10 @@ from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.web.admin.auth import AdminAuth, read_form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.templates import render_page
+from coopnode.web.rendering.templates import get_return_cookie_name, render_page
 from coopnode.web.services.checkout import AWAITING_SELLER, respond_with_transfer_file
 from coopnode.web.shop import invoices
-from coopnode.web.shop.cart import get_return_cookie_name, mark_no_store, prepare_payment
+from coopnode.web.shop.cart import mark_no_store, prepare_payment
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
 
 MAX_ALTERNATIVE_LOOKUPS = 5
@@ -111,7 +111,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         The provider and the seller know this URL, so the access token comes from a cookie instead.
         """
-        access_token, paid = request.cookies.get(get_return_cookie_name(node), ""), request.query.get("paid", "")
+        access_token = request.cookies.get(get_return_cookie_name(node.context.member_id), "")
+        paid = request.query.get("paid", "")
         if re.fullmatch("[A-Za-z0-9_-]+", access_token):
             return mark_no_store(see_other(f"/order/{access_token}/pay", **({"paid": paid} if paid else {})))
         return mark_no_store(

@@ -24,6 +24,7 @@ from coopnode.web.shop import (
     guide_pages,
     legal_pages,
     members,
+    order_history,
     orders,
     reports,
     storefronts,
@@ -37,6 +38,7 @@ STATIC_FILES = {
     "icon.svg": "image/svg+xml",
     "page.js": "text/javascript",
     "admin.js": "text/javascript",
+    "cart.js": "text/javascript",
     "list.js": "text/javascript",
     "passkeys.js": "text/javascript",
 }
@@ -52,6 +54,7 @@ def create_routes(
     yield from trips.create_routes(node, cache, shopping)
     yield from cart.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
+    yield from order_history.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)
     yield from email_links.create_routes(node, cache)
     yield from reports.create_routes(node, cache)

@@ -38,12 +38,6 @@ if (refreshing) {
   document.querySelector("main").addEventListener("click", () => clearTimeout(timer), { once: true });
 }
 
-// Replace two-letter country codes with localized names.
-for (const option of document.querySelectorAll("[data-countries] option:not([value])")) {
-  option.value = option.text;
-  option.text = new Intl.DisplayNames([locale], { type: "region" }).of(option.value);
-}
-
 // Geolocation is only available in secure contexts.
 for (const button of document.querySelectorAll("button[data-locate]")) {
   if (!isSecureContext || !navigator.geolocation) continue;

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator, Iterator
+from http.cookies import SimpleCookie
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,7 @@ from coopnode.sales.orders.rpc_schemas import (
     SubmitOrderAction,
 )
 from coopnode.storage import Transaction
+from coopnode.web.rendering.templates import get_orders_cookie_name
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
@@ -76,6 +78,28 @@ async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
     assert not [path for path in files if path.is_file() and token in path.read_bytes()], (
         "only the token's hash is stored"
     )
+
+
+async def test_browser_remembers_its_orders(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    cookie_name, paths = get_orders_cookie_name(shop.node.context.member_id), []
+    for line in ((members[MILL], "w1", 2), (members[CORNER], "tin", 6)):
+        await guest.add_to_cart(line)
+        response = await guest.check_out()
+        cookie = SimpleCookie(next(text for text in response.headers.getall("Set-Cookie") if cookie_name in text))
+        assert (cookie[cookie_name]["path"], cookie[cookie_name]["httponly"]) == ("/cart", True)
+        guest.cookies[cookie_name] = cookie[cookie_name].value
+        paths.append(response.headers["Location"].partition("?")[0])
+    guest.cookies[cookie_name] += f".<b>.{'A' * 28}"
+
+    response = await guest.get("/cart/orders")
+    page = parse_page(response)
+    assert response.headers["Cache-Control"] == "no-store"
+    assert [path for path in page.attribute_values("a", "href") if path in paths] == paths[::-1], "newest first"
+    assert "Wheat flour, 1 kg €3.20" in page.text
+    assert "Peeled tomatoes" in page.text
+    assert "This browser has no orders" in (await GuestBrowser(shop).page("/cart/orders")).text
+    assert "Max-Age=0" in (await guest.post("/cart/orders/forget", {})).headers["Set-Cookie"]
 
 
 async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
