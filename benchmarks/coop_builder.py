@@ -40,7 +40,7 @@ def create_coop(base: Path, member_count: int, policy: Mapping[str, int | str] |
     paths = [base / f"member{index:02d}" for index in range(member_count)]
     keys = {path: create_data_dir(path, path.name, port) for path, port in zip(paths, ports, strict=True)}
     urls = {path: f"http://127.0.0.1:{port}" for path, port in zip(paths, ports, strict=True)}
-    coop_id, bundle = create_charter(list(keys.values()), policy)
+    coop_id, bundle = create_charter(list(keys.values()), policy, [path.name for path in paths])
     for path in paths:
         context, lock = open_context(DataDirectory(path), ENV, None)
 
@@ -57,14 +57,16 @@ def create_coop(base: Path, member_count: int, policy: Mapping[str, int | str] |
 
 
 def create_charter(
-    founders: Sequence[keystore.MemberKeys], policy: Mapping[str, int | str] | None = None
+    founders: Sequence[keystore.MemberKeys], policy: Mapping[str, int | str] | None = None, names: Sequence[str] = ()
 ) -> tuple[bytes, bytes]:
     """Return the co-op ID and the charter signed by these founders."""
+    founder_names = {founder.identity.member_id: name for founder, name in zip(founders, names, strict=False)}
     founders = sorted(founders, key=lambda founder: founder.identity.member_id)
     ids: list[MemberIdentity] = [founder.identity for founder in founders]
     body = blocks.encode_genesis_body(
         name="Benchmark",
         founders=[founder.member_id for founder in ids],
+        founder_names=founder_names,
         time_ms=time.time_ns() // 1_000_000,
         nonce=ENV.random_bytes(16),
         policy={**CHARTER_PRESETS["fast"].policy, **(policy or {})},

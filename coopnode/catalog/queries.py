@@ -22,8 +22,8 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
+from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.p2p.cut_off import get_cut_off_since_ms
-from coopnode.p2p.dialer import load_contact_names
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
@@ -103,7 +103,7 @@ class _CachedState:
     """Values computed for one database version. Several threads may fill it concurrently."""
 
     version: StoreVersion
-    names: dict[bytes, str] | None = None
+    names: dict[bytes, str] = field(default_factory=dict)
     signed_at_ms: list[int] | None = None
     """When each fully replicated catalog was last signed, oldest first."""
     remote_count: int = 0
@@ -287,13 +287,16 @@ class CatalogReader:
             raise NotFoundError("This seller is not available on this site.")
 
     def get_member_name(self, member_id: bytes) -> str:
-        """Return a member's name, or a prefix of its ID if the name is unknown."""
-        if self._cache.names is None:
-            self._cache.names = load_contact_names(self._tx)
-        name = self._cache.names.get(member_id)
-        if name is None and member_id == self._context.member_id:
-            name = self._context.config.name
-        return name or self._tx.predecessors.get_member_name(member_id) or member_id.hex()[:12]
+        """Return the name under which a member is shown everywhere. It is never confusable with another member's."""
+        context, names = self._context, self._cache.names
+        if member_id not in names:
+            membership = context.membership
+            if member_id == context.member_id and (membership is None or member_id not in membership.roster.names):
+                return context.config.name
+            if membership is None:
+                return member_id.hex()[:SHORT_ID_LENGTH]
+            names[member_id] = context.get_trading_names(self._tx).get_name(member_id)
+        return names[member_id]
 
     def get_named_member(self, member_id: bytes) -> NamedMember:
         """Return a member's ID together with its name."""
@@ -423,7 +426,10 @@ class CatalogReader:
         return self.decode_listing(head, sku, value, stock)
 
     def _get_profile(self, stream: StreamId) -> Json:
-        return _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
+        profile = _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
+        if "name" in profile:
+            profile["name"] = self._context.get_trading_names(self._tx).screen_name(profile["name"], stream.member_id)
+        return profile
 
     def _get_record(self, stream: StreamId, collection: str, key: bytes) -> Json | None:
         """Return a decoded catalog record, or None if it is missing or invalid."""

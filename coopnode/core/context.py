@@ -24,6 +24,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.core.replica_scope import ReplicaScopeResolver
+from coopnode.core.trading_names import TradingNames
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.quota import (
@@ -82,6 +83,7 @@ class NodeContext:
         """Monotonic time at which the consensus engine must run next."""
         self.exhausted_bucket = ""
         """Which publishing limit pending edits are waiting for: the name of a `QuotaCost` field."""
+        self._trading_names: tuple[CoopState, TradingNames] | None = None
         self._quotas: tuple[CoopState | None, dict[QuotaTier, AuthorQuota]] = (None, {})
         self._account: AuthorRateLimiter | None = None
         self._was_member = False
@@ -119,7 +121,7 @@ class NodeContext:
 
     def resolve_scope(self, tx: Transaction) -> bool:
         """Recompute which catalogs to replicate from the settings and the roster; return whether that changed."""
-        return self.scope_resolver.resolve(tx, self.membership)
+        return self.scope_resolver.resolve(self.membership, lambda: self.get_trading_names(tx))
 
     def _ingest_own_identity_log(self, tx: Transaction) -> None:
         """Store our own key changes that reached the key file but not the database before a crash."""
@@ -180,6 +182,19 @@ class NodeContext:
             quotas = {tier: get_quota(roster.policy, tier) for tier in QuotaTier}
             self._quotas = roster, quotas
         return quotas[get_quota_tier(is_member=roster.is_member(member_id))]
+
+    def get_trading_names(self, tx: Transaction) -> TradingNames:
+        """Return the members' names after the latest block. Raises NodeError if this node belongs to no co-op."""
+        membership, cached = self.require_membership(), self._trading_names
+        if cached is None or cached[0] is not membership.roster:
+            names = TradingNames(membership.roster, tx.predecessors.get_member_names(), membership.genesis.time_ms)
+            cached = self._trading_names = membership.roster, names
+        return cached[1]
+
+    def check_name(self, tx: Transaction, name: str) -> None:
+        """Raise InvalidInputError (name_taken) if buyers could mistake *name* for another member's."""
+        if self.membership is not None:
+            self.get_trading_names(tx).check_name(name, self.member_id)
 
     # Incoming items
 
@@ -372,7 +387,9 @@ class NodeContext:
         if self.membership is not None:
             raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
         try:
-            genesis = sign_sole_genesis(self.keys, self.env, name, policy=preset.policy, rules=preset.rules)
+            genesis = sign_sole_genesis(
+                self.keys, self.env, name, founder_name=self.config.name, policy=preset.policy, rules=preset.rules
+            )
         except ProtocolError as error:
             raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
         self.import_genesis(tx, genesis.bundle, genesis.coop_id)
@@ -439,14 +456,30 @@ class NodeContext:
         """Publish this node's name, URLs and settings for receiving direct messages, if any of them has changed."""
         if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
             return PostCommit()
+        post_commit = self._request_rename(tx)
         fields = {"name": self.config.name, "endpoints": list(endpoints), **messaging_fields}
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
             statement = statements.decode_statement(item.data)
             if statement.kind == statements.CONTACT and statement.fields == fields:
-                return PostCommit()
-        return PostCommit(own_items=[self.consensus.publish_statement(tx, statements.CONTACT, fields)])
+                return post_commit
+        post_commit.own_items.append(self.consensus.publish_statement(tx, statements.CONTACT, fields))
+        return post_commit
+
+    def _request_rename(self, tx: Transaction) -> PostCommit:
+        """Ask the tellers to record the configured name, unless it is recorded, requested or another member's."""
+        name, roster = self.config.name, self.require_membership().roster
+        slot = statements.compute_slot(statements.RENAME, self.member_id)
+        pending = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot)
+        if (
+            any(current.name == name for current in roster.names.get(self.member_id, ())[-1:])
+            or (pending is not None and statements.decode_statement(pending).fields["name"] == name)
+            or self.get_trading_names(tx).find_holder(name, self.member_id) is not None
+        ):
+            return PostCommit()
+        item = self.consensus.publish_statement(tx, statements.RENAME, {"slot": roster.slot, "name": name})
+        return PostCommit(own_items=[item])
 
     def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> PostCommit:
         """Switch to a new signing key for everything signed from now on. The key file must already be written."""

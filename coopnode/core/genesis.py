@@ -17,6 +17,7 @@ def sign_sole_genesis(
     env: Environment,
     name: str,
     *,
+    founder_name: str,
     policy: Mapping[str, PolicyValue],
     rules: Mapping[str, VotingRule],
     predecessors: Sequence[bytes] = (),
@@ -25,6 +26,7 @@ def sign_sole_genesis(
     body = blocks.encode_genesis_body(
         name=name,
         founders=[keys.identity.member_id],
+        founder_names={keys.identity.member_id: founder_name},
         time_ms=env.now_ms(),
         nonce=env.random_bytes(16),
         policy=policy,

@@ -1,17 +1,19 @@
 """Work out from the settings which members' catalogs, or parts of them, this node replicates.
 
 The settings may select members by name, and members can join or be renamed. The result must therefore be recomputed
-after each block or change of contact details. `p2p.sync` fetches and drops the records.
+after each block. `p2p.sync` fetches and drops the records.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from coopnode.common.config import NodeConfig
 from coopnode.common.replica_config import ReplicaScope, parse_region, resolve_member_names
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.trading_names import TradingNames
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
-from coopnode.protocol.governance import statements
-from coopnode.storage import Transaction
+from coopnode.protocol.governance.state import CoopState
 
 
 class ReplicaScopeResolver:
@@ -23,26 +25,20 @@ class ReplicaScopeResolver:
         """What is replicated of other members' catalogs; nothing until the first `resolve`."""
         self.problems: list[str] = []
         """Messages for the operator about settings that match no known member."""
-        self._resolved_version = (-1, -1)
+        self._is_resolved = False
+        self._resolved_roster: CoopState | None = None
 
-    def resolve(self, tx: Transaction, membership: CoopMembership | None) -> bool:
+    def resolve(self, membership: CoopMembership | None, get_names: Callable[[], TradingNames]) -> bool:
         """Recompute which catalogs this node replicates; return whether that changed."""
         config, previous = self._config, self.scope
         members: frozenset[bytes] | None = None
         if config.replica_members:
-            version = (
-                tx.gossip_items.get_last_topic_seq(statements.CONTACT.encode()),
-                -1 if membership is None else membership.roster.slot,
-            )
-            if version == self._resolved_version:
+            roster = None if membership is None else membership.roster
+            if self._is_resolved and roster is self._resolved_roster:
                 return False
-            self._resolved_version = version
-            contacts = (
-                statements.decode_statement(item.data)
-                for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-            )
-            names = {contact.member_id: contact.fields["name"] for contact in contacts}
-            ids = () if membership is None else membership.roster.members
+            self._is_resolved, self._resolved_roster = True, roster
+            ids = () if roster is None else roster.members
+            names = {member_id: get_names().get_name(member_id) for member_id in ids}
             members, self.problems = resolve_member_names(config.replica_members, ids, names)
         elif config.replica_regions:
             members = frozenset()

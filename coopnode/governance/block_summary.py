@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
+from coopnode.common.confusables import clean_name
 from coopnode.common.i18n import _
+from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.governance.procedure import history, schedule
@@ -70,6 +72,7 @@ def summarize_block(
         *_iter_ended_polls(before, after),
         *_iter_policy_changes(before, after),
         *_iter_membership_changes(before, after),
+        *_iter_renamings(before, after),
         *_iter_returned_tellers(block),
         *_iter_office_changes(before, after),
         *_iter_attestations(before, after),
@@ -288,6 +291,14 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
                     member=member_id,
                 )
                 yield BlockChange("fault", text)
+
+
+def _iter_renamings(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for member_id, names in after.names.items() if after.names is not before.names else ():
+        if member_id in before.members and names != before.names.get(member_id):
+            old_name = clean_name(names[-2].name) if len(names) > 1 else member_id.hex()[:SHORT_ID_LENGTH]
+            text = make_phrase("“{old}” changes its name to “{new}”.", old=old_name, new=clean_name(names[-1].name))
+            yield BlockChange("member", text)
 
 
 def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterator[Phrase]:

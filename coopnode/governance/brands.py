@@ -154,6 +154,8 @@ def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> tuple
     if request.logo_url and not request.logo_url.startswith(_URL_SCHEMES):
         raise InvalidInputError("The logo URL must start with https://.")
     existing = load_brands(tx, context).get(key)
+    if existing is None:
+        context.check_name(tx, request.name)
     fields = {} if existing is None else dict(existing.fields)
     updates = {
         "name": " ".join(request.name.split()),

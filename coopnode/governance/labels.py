@@ -9,6 +9,7 @@ from functools import reduce
 from typing import Any
 
 from coopnode.common import i18n
+from coopnode.common.confusables import clean_name
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
 from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, TieSchema, VotingRuleSchema
@@ -301,8 +302,7 @@ def format_key_fingerprint(statement: bytes) -> str:
 
 def get_applicant_name(application: bytes) -> str:
     """Return the name given in a membership application."""
-    name: str = statements.decode_statement_as(application, statements.APPLICATION).fields["name"]
-    return name
+    return clean_name(statements.decode_statement_as(application, statements.APPLICATION).fields["name"])
 
 
 def with_candidate_names(fields: Mapping[str, Any], get_name: NameResolver) -> Mapping[str, Any]:

@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from weakref import WeakKeyDictionary
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.core.context import NodeContext
 from coopnode.governance import labels
@@ -74,12 +73,6 @@ class MinutesCache:
 
     def __init__(self) -> None:
         self._cached: ChainSummary | None = None
-        self._names: dict[bytes, str] = {}
-
-    def get_member_name(self, catalog: CatalogReader, member_id: bytes) -> str:
-        """Return a member's current name, falling back to the name on its application."""
-        name = catalog.get_member_name(member_id)
-        return self._names.get(member_id, name) if member_id.hex().startswith(name) else name
 
     def get_blocks(self, tx: Transaction, context: NodeContext) -> Sequence[BlockSummary]:
         """Return all finalized blocks, genesis first. Raises NodeError if the node has no co-op."""
@@ -107,7 +100,6 @@ class MinutesCache:
                             last_tallies[change.poll.poll_id] = summary, change
                     public_polls.update(visibility.iter_public_openings(before, after))
                     state, decisions = after, decisions.with_block(before, after)
-                    self._names.update(_iter_applicants(block))
             chain = ChainSummary(state, tuple(summaries), last_tallies, decisions, frozenset(public_polls))
         self._cached = chain
         return chain
@@ -146,14 +138,6 @@ _CACHES: WeakKeyDictionary[NodeContext, dict[str, MinutesCache]] = WeakKeyDictio
 def get_minutes_cache(context: NodeContext) -> MinutesCache:
     """Return the node's shared cache of the minutes for the current locale."""
     return _CACHES.setdefault(context, {}).setdefault(i18n.get_locale(), MinutesCache())
-
-
-def _iter_applicants(block: Block) -> Iterator[tuple[bytes, str]]:
-    """Yield (member ID, name) for each member admitted by a block."""
-    for action in block.actions:
-        if action["kind"] == "admit":
-            application = statements.decode_statement(action["application"])
-            yield application.member_id, application.fields["name"]
 
 
 def replay_certificate(

@@ -221,7 +221,7 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
     cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
     chain = cache.get_chain(tx, context)
     blocks = list(chain.blocks)
-    renderer = labels.PhraseRenderer(lambda member_id: cache.get_member_name(catalog, member_id))
+    renderer = labels.PhraseRenderer(catalog.get_member_name)
     if request.block is not None:
         blocks = [block for block in blocks if block.slot == request.block]
         if not blocks:

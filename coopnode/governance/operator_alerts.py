@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coopnode.catalog.member_names import MemberNames
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
+from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, statements
@@ -49,7 +48,33 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
             "your keys. Run `coopnode key show` for recovery steps."
         )
         alerts.append(OperatorAlert(text))
+    if not is_public:
+        alerts += (OperatorAlert(text) for text in get_name_warnings(tx, context).values())
     return alerts
+
+
+def get_name_warnings(tx: Transaction, context: NodeContext) -> dict[str, str]:
+    """Return warnings that another member imitates this member's name or the reverse, by a stable hex key."""
+    names, own_id = context.get_trading_names(tx), context.member_id
+    warnings = {
+        f"{conflict.member_id.hex()}{conflict.slot:x}": _(
+            "The member with ID {id} has taken the name '{name}', which could be mistaken for yours. Buyers see them "
+            "as '{shown}' instead. If they do not change it, you can propose to suspend them.",
+            id=conflict.member_id.hex()[:SHORT_ID_LENGTH],
+            name=conflict.name,
+            shown=names.get_name(conflict.member_id),
+        )
+        for conflict in names.list_conflicts(own_id)
+    }
+    if (holder_id := names.find_holder(context.config.name, own_id)) is not None:
+        warnings[holder_id.hex()] = _(
+            "Your name '{name}' could be mistaken for the member '{holder}', so buyers see you as '{shown}'. Choose a "
+            "different name in the settings.",
+            name=context.config.name,
+            holder=names.get_name(holder_id),
+            shown=names.get_name(own_id),
+        )
+    return warnings
 
 
 def _format_storage_failure(context: NodeContext) -> str:
@@ -113,7 +138,7 @@ def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sig
 def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
     state = context.require_membership().roster
     poll = state.polls.get(proposal.statement_id)
-    proposer_name = MemberNames(CatalogReader(tx, context), state).get_name(proposal.member_id)
+    proposer_name = context.get_trading_names(tx).get_name(proposal.member_id)
     until = "" if poll is None else _(", open for voting until {moment}", moment=format_datetime(poll.closes_at_ms))
     text = _(
         "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP. “{title}”, proposed by {name}{until}, would transfer it to "

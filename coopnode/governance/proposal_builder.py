@@ -11,7 +11,6 @@ from typing import Any
 import msgspec
 
 from coopnode.catalog import member_names
-from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
@@ -82,7 +81,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
     if isinstance(request.effect, ElectEffect):
         if options:
             raise InvalidInputError("Options cannot be used in an election: the candidates are the options.")
-        names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
+        names = context.get_trading_names(tx)
         options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
         method, seats = method or _default_election_method(context, request), seats or _default_seats(context, effect)
     if not method:

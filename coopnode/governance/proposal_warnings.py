@@ -11,9 +11,12 @@ from collections.abc import Hashable, Iterable, Iterator, Mapping
 from typing import Any
 
 from coopnode.common.i18n import _
+from coopnode.core.trading_names import TradingNames
 from coopnode.governance import labels
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import VotingRuleSchema
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -47,6 +50,19 @@ def iter_warnings(
                 id=other.statement_id.hex()[:8],
                 effect=labels.serialize_effect(other.fields["effect"], get_name).text,
             )
+
+
+def iter_name_warnings(proposal: SignedStatement, names: TradingNames) -> Iterator[str]:
+    """Yield a warning for each member whose name resembles that of the applicant whom a proposal would admit."""
+    effect = proposal.fields["effect"]
+    if effect["kind"] != "admit":
+        return
+    try:
+        application = statements.decode_statement_as(effect["application"], statements.APPLICATION)
+    except ProtocolError:
+        return  # No block will open a poll for this proposal.
+    for member_id in names.find_similar(application.fields["name"], application.member_id):
+        yield _("The applicant's name resembles that of the member '{name}'.", name=names.get_name(member_id))
 
 
 def iter_poll_warnings(poll: PollState, member_names: Mapping[bytes, str]) -> Iterator[str]:

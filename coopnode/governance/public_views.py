@@ -48,10 +48,7 @@ class PublicGovernanceView:
         is_member: bool = False,
     ) -> None:
         self.is_member = is_member
-        self._minutes = minutes.get_minutes_cache(context)
-        self._renderer = PhraseRenderer(
-            lambda member_id: self._minutes.get_member_name(catalog, member_id), format_message
-        )
+        self._renderer = PhraseRenderer(catalog.get_member_name, format_message)
         self.governance = GovernanceView(tx, context, catalog)
 
     def list_proposals(self, limit: int, offset: int) -> ProposalListResponse:

@@ -11,7 +11,6 @@ from typing import Any, cast
 
 from msgspec.structs import asdict
 
-from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
@@ -58,7 +57,6 @@ class GovernanceView:
         self._catalog = catalog or CatalogReader(tx, context)
         self._now_ms = context.env.now_ms()
         self._state: CoopState = context.require_membership().roster
-        self._names = MemberNames(self._catalog, self._state)
 
     @cached_property
     def chain(self) -> minutes.ChainSummary:
@@ -67,7 +65,7 @@ class GovernanceView:
 
     def get_member_name(self, member_id: bytes) -> str:
         """Return a member's display name."""
-        return self._names.get_name(member_id)
+        return self._catalog.get_member_name(member_id)
 
     # Polls
 
@@ -341,6 +339,7 @@ class GovernanceView:
             return ()
         unfinished = (other for other in self.list_proposals() if other.statement_id not in ended_ids)
         warnings = list(proposal_warnings.iter_warnings(proposal, rule, unfinished, self.get_member_name))
+        warnings += proposal_warnings.iter_name_warnings(proposal, self._context.get_trading_names(self._tx))
         if poll := self._state.polls.get(proposal.statement_id):
             suspects = poll.voters if poll.effect["kind"] == "spend" else ()
             names = {member_id: self.get_member_name(member_id) for member_id in suspects}

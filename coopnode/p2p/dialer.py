@@ -387,14 +387,3 @@ def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
     for contact in contacts:
         addresses += list_circuit_addresses(contact, by_member.__getitem__)
     return addresses
-
-
-def load_contact_names(tx: Transaction) -> dict[bytes, str]:
-    """Return the display names from members' published contact details, including those of former members."""
-    topic = statements.CONTACT.encode()
-    archived = sorted(
-        map(statements.decode_statement, tx.poll_archive.list_statements(topic, statements.CONTACT)),
-        key=lambda statement: statement.order,
-    )
-    contacts = (*archived, *(statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(topic)))
-    return {contact.member_id: contact.fields["name"] for contact in contacts}

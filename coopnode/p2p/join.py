@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Protocol, TypeVar
 from urllib.parse import unquote
 
-from coopnode.common.errors import NodeError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import local_coop_state
 from coopnode.core.context import NodeContext
@@ -331,6 +331,11 @@ async def _join_via(
     application = context.write(_prepare_application, context, parsed_invitation, bundle, associate=associate)
     await _fetch_blocks(context, peer, _make_block_importer(context))
     if not context.is_member:  # otherwise this is an existing member that lost its database
+        try:
+            context.database.read(context.check_name, context.config.name)
+        except InvalidInputError:
+            context.write(_save_invitation, parsed_invitation)  # so that the node does not apply later either
+            raise
         await peer.submit_application(parsed_invitation, application)
 
 

@@ -546,3 +546,14 @@ def get_head_versions(items: Sequence[GossipItem], author: bytes) -> list[tuple[
     """Return (version, head ID) for each head of `author` in `items`, in order."""
     decoded = [catalog_head.decode_head(item.data) for item in items if item.kind is ItemKind.HEAD]
     return [(head.version, head.head_id) for head in decoded if head.stream.member_id == author]
+
+
+def force_rename(net: InMemoryCoop, member: str, name: str) -> None:
+    """Have a block record a member's new name without the check that an honest node makes first."""
+
+    def sign(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        fields = {"slot": context.require_membership().roster.slot, "name": name}
+        return None, PostCommit(own_items=[context.sign_statement(tx, statements.RENAME, fields)])
+
+    net.run_operation(member, sign)
+    net.run_checks()

@@ -130,6 +130,9 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
     if rows:
         output.print_table(("applicant", "id", "applied", "invited by", "unconfirmed criteria"), rows)
     output.print_line(f"{output.pluralize(len(pending), 'application')}.")
+    for entry in pending:
+        for similar in entry.similar_names:
+            output.print_line(f"Warning: the name '{entry.name}' resembles that of the member '{similar}'.")
     if pending and result.admission == "vote":
         name = pending[0].member[:SHORT_ID_LENGTH]
         output.print_line(f"Members are admitted by vote: coopnode vote propose 'Admit ...' --admit {name}")

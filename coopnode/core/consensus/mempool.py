@@ -53,7 +53,7 @@ def iter_candidate_actions(
 ) -> Iterator[Action]:
     """Yield everything that the next block could include (key changes, counts, proposals, ...) in priority order."""
     yield from _iter_key_actions(ctx)
-    for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE, statements.READY):
+    for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE, statements.READY, statements.RENAME):
         for statement in ctx.iter_statements(kind.encode(), kind):
             yield {"kind": kind, "statement": statement.signed.to_bytes()}
     for first, second in evidence:

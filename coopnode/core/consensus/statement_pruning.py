@@ -31,6 +31,7 @@ PENDING_KINDS = (
     statements.LEAVE,
     statements.REACTIVATE,
     statements.READY,
+    statements.RENAME,
     statements.RETURN,
     statements.RECONVENE,
     statements.TRUSTEE,
@@ -109,8 +110,6 @@ def _prune_invalid(items: Iterable[StoredItem], ctx: ValidationContext) -> None:
         if _is_obsolete(statement, ctx):
             if statement.kind in ARCHIVED_KINDS:
                 ctx.tx.poll_archive.add_statements(statement.fields["proposal"], [statement])
-            elif statement.kind == statements.CONTACT:  # Preserve the name of a former member.
-                ctx.tx.poll_archive.add_statements(statement.kind.encode(), [statement])
             ctx.tx.gossip_items.delete(item.item_id)
             if statement.kind == statements.PROPOSAL:  # New nodes could not accept statements about a pruned proposal.
                 _prune_invalid(ctx.tx.gossip_items.list_by_topic(item.item_id), ctx)

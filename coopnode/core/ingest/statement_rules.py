@@ -14,7 +14,7 @@ from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, Conse
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import admission, blocks, effects, parameters, polls, presence, statements
-from coopnode.protocol.governance.actions import poll_lifecycle, procedure
+from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle, procedure
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections, trustees
 from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
@@ -273,6 +273,14 @@ def _validate_ready(statement: SignedStatement, validation: ValidationContext) -
     return _validate_status_change(statement, validation)
 
 
+def _validate_rename(statement: SignedStatement, validation: ValidationContext) -> bytes:
+    if statement.fields["slot"] > validation.roster.slot:
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that the statement names is not known yet")
+    if membership_changes.is_rename_obsolete(statement, validation.roster):
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer name")
+    return statement.kind.encode()
+
+
 def _validate_attestation(statement: SignedStatement, validation: ValidationContext) -> bytes:
     fields = statement.fields
     existing = validation.roster.attested.get((fields["about"], fields["criterion"]), ())
@@ -303,6 +311,7 @@ _VALIDATORS: dict[str, Callable[[SignedStatement, ValidationContext], bytes]] = 
     statements.LEAVE: _validate_status_change,
     statements.REACTIVATE: _validate_status_change,
     statements.READY: _validate_ready,
+    statements.RENAME: _validate_rename,
     statements.RETURN: _validate_status_change,
     statements.ATTESTATION: _validate_attestation,
     **dict.fromkeys(procedure.STATEMENT_HANDLERS, _validate_procedure),

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from coopnode.catalog.member_names import MemberNames
-from coopnode.catalog.queries import CatalogReader
+from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
@@ -45,7 +44,7 @@ def get_tellers(tx: Transaction, context: NodeContext, request: GetTellers) -> T
 def list_applications(tx: Transaction, context: NodeContext, request: ListApplications) -> ApplicationList:
     """Return the pending membership applications and their unmet criteria."""
     state = context.require_membership().roster
-    names = MemberNames(CatalogReader(tx, context), state)
+    names = context.get_trading_names(tx)
     now_ms = context.env.now_ms()
     applications = []
     for application in proposal_builder.get_pending_applications(tx):
@@ -57,7 +56,10 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
         applications.append(
             MembershipApplication(
                 member=application.member_id.hex(),
-                name=application.fields["name"],
+                name=clean_name(application.fields["name"]),
+                similar_names=list(
+                    map(names.get_name, names.find_similar(application.fields["name"], application.member_id))
+                ),
                 updated_at_ms=application.revision // 1_000,
                 is_associate=bool(application.fields.get("associate")),
                 invited_by=None if inviter is None else names.get_name(inviter),

@@ -152,6 +152,8 @@ class MembershipApplication(Struct):
     is_associate: bool
     invited_by: str | None
     unmet_criteria: list[str]
+    similar_names: list[str]
+    """Names of the members that the applicant's name resembles."""
 
 
 class ApplicationList(Struct):

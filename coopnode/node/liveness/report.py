@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 
-from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.core.consensus.teller_replacement import ReconveneCalls
@@ -142,8 +141,7 @@ def _choose_remedy(
 
 
 def _name_members(tx: Transaction, context: NodeContext, member_ids: Iterable[bytes]) -> list[NamedMember]:
-    names = MemberNames(CatalogReader(tx, context), context.require_membership().roster)
-    members = (NamedMember(member_id.hex(), names.get_name(member_id)) for member_id in member_ids)
+    members = map(CatalogReader(tx, context).get_named_member, member_ids)
     return sorted(members, key=lambda member: member.member_name)
 
 

@@ -16,7 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
-from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
+from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node.notifications import certificate, moderation, orders, procedure, reconvene, security
 from coopnode.node.notifications.channels import (
@@ -28,7 +28,6 @@ from coopnode.node.notifications.channels import (
 from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DAY_MS
-from coopnode.protocol.governance.state import CoopState
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
@@ -92,7 +91,7 @@ def get_due_reminders(
 
 
 def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
-    """Yield alerts about calls to reconvene, the end of the tellers' term and requests to replace this member's key."""
+    """Yield alerts about calls to reconvene, the end of the tellers' term, names and this member's key."""
     yield from reconvene.build_notices(tx, context, url)
     membership = context.require_membership()
     state = membership.roster
@@ -104,6 +103,10 @@ def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
     if warning := get_term_end_warning(state, context.env.now_ms()):
         notification_id, subject = f"{state.elected_until_ms}.tellers", f"{state.name}: {warning}"
         body = {"id": notification_id, "kind": "term_ending", "text": subject, **common}
+        yield OutgoingNotification(notification_id, body, subject)
+    for key, warning in get_name_warnings(tx, context).items():
+        notification_id, subject = f"{key}.name", f"{state.name}: {warning}"
+        body = {"id": notification_id, "kind": "name_conflict", "text": subject, **common}
         yield OutgoingNotification(notification_id, body, subject)
     for alert in get_alerts(tx, context):
         if alert.proposal is not None:
@@ -117,14 +120,16 @@ def mark_reminder_sent(
     tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> None:
     """Record that a vote reminder or alert was sent, and delete such records for polls that have ended."""
-    state = context.require_membership().roster
-    current = {sent_id for sent_id in _get_sent_ids(tx, channel) if _is_current(tx, state, sent_id)}
+    current = {sent_id for sent_id in _get_sent_ids(tx, channel) if _is_current(tx, context, sent_id)}
     tx.meta.set(SENT_META_KEYS[channel], " ".join(sorted(current | {notification_id})).encode())
 
 
-def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
+def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> bool:
     """Return whether the poll or alert that a notification was about is still active."""
     subject, _dot, kind = notification_id.partition(".")
+    state = context.require_membership().roster
+    if kind == "name":
+        return subject in get_name_warnings(tx, context)
     if kind in reconvene.KINDS:
         return subject == state.block_id.hex()
     if kind == procedure.PROXY_VOTE:

@@ -44,6 +44,7 @@ def create_successor(
             context.keys,
             context.env,
             request.name.strip() or state.name,
+            founder_name=context.get_trading_names(tx).screen_name(context.config.name, context.member_id),
             policy={name: value for name, value in state.policy.items() if name not in ADMISSION_PARAMETERS},
             rules=state.charter,
             predecessors=(*membership.genesis.predecessors, membership.coop_id),

@@ -135,7 +135,8 @@ def admit_member(state: CoopState, identity: MemberIdentity, application: Signed
         since_ms=state.time_ms,
     )
     log = ((identity.member_id, statement) for statement in identity.log)
-    return replace(state.with_member(entry), new_identity_statements=(*state.new_identity_statements, *log))
+    state = state.with_member(entry).with_name(identity.member_id, application.fields["name"])
+    return replace(state, new_identity_statements=(*state.new_identity_statements, *log))
 
 
 def record_invitation_use(state: CoopState, invitation: SignedStatement) -> CoopState:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
@@ -63,7 +63,10 @@ _GENESIS: dict[str, validation.FieldValidator] = {
     "charter": validate_charter,
     "policy": _validate_policy,
 }
-_GENESIS_OPTIONAL = {"predecessors": validation.array(validation.binary(32), 1, MAX_PREDECESSORS)}
+_GENESIS_OPTIONAL = {
+    "names": validation.array(validation.text(1, MAX_NAME_BYTES), 1, MAX_FOUNDERS),
+    "predecessors": validation.array(validation.binary(32), 1, MAX_PREDECESSORS),
+}
 _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("body", validation.blob(1, MAX_STATEMENT_BYTES)),
     ("signatures", validation.array(validation.binary(64), 1, MAX_FOUNDERS)),
@@ -103,6 +106,8 @@ class CoopGenesis:
     bundle: bytes
     predecessors: tuple[bytes, ...] = ()
     """IDs of the co-ops that this one claims to continue, oldest first."""
+    founder_names: Mapping[bytes, str] = field(default_factory=dict)
+    """The founders' trading names by member ID; empty if the genesis gives none."""
 
     @property
     def origin_id(self) -> bytes:
@@ -122,6 +127,7 @@ def encode_genesis_body(
     policy: Mapping[str, int | str],
     charter: Mapping[str, RuleRow] | None = None,
     predecessors: Sequence[bytes] = (),
+    founder_names: Mapping[bytes, str] | None = None,
 ) -> bytes:
     """Encode the co-op's founding document (genesis), whose SHA-256 is the co-op ID."""
     return encode(
@@ -134,6 +140,7 @@ def encode_genesis_body(
             "nonce": nonce,
             "charter": {decision: list(rule) for decision, rule in (charter or {}).items()},
             "policy": dict(policy),
+            **({"names": [name for _, name in sorted(founder_names.items())]} if founder_names else {}),
             **({"predecessors": list(predecessors)} if predecessors else {}),
         }
     )
@@ -169,6 +176,8 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
     validation.check_fields(value, _GENESIS, _GENESIS_OPTIONAL)
     if value["founders"] != sorted(set(value["founders"])):
         raise ProtocolError(RejectionReason.NOT_CANONICAL, "the founders must be sorted and unique")
+    if len(value.get("names", value["founders"])) != len(value["founders"]):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the genesis needs exactly one name per founder, or none")
     identity_by_id = resolve_identities(log)
     if len(signatures) != len(value["founders"]):
         raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the genesis needs exactly one signature per founder")
@@ -189,6 +198,7 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
         value["policy"],
         bundle,
         predecessors,
+        dict(zip(value["founders"], value.get("names", ()), strict=False)),
     )
 
 

@@ -26,7 +26,7 @@ from coopnode.protocol.governance.charter import VotingRule, resolve_rules
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
-from coopnode.protocol.limits import MAX_TELLERS
+from coopnode.protocol.limits import MAX_RECORDED_NAMES, MAX_TELLERS
 
 ACTIVE = "active"
 NEWCOMER = "newcomer"
@@ -143,6 +143,12 @@ class HoldEntry:
     until_ms: int
     is_confirmed: bool
     """Whether a vote has passed it. Otherwise it rests on a steward's decision alone."""
+class NameEntry(NamedTuple):
+    """A trading name, with the slot and time of the block that recorded it."""
+
+    name: str
+    slot: int
+    since_ms: int
 
 
 class ProxyEntry(NamedTuple):
@@ -244,6 +250,8 @@ class CoopState:
     """(member ID, office) -> the times at which the member resigned from it."""
     holds: Mapping[bytes, HoldEntry] = field(default_factory=dict)
     """By poll ID. An unconfirmed hold is kept after its end, for the cooldown."""
+    names: Mapping[bytes, tuple[NameEntry, ...]] = field(default_factory=dict)
+    """Member ID -> the member's latest trading names, oldest first. Two members can have the same one."""
     absence_salt: bytes = field(default=b"", compare=False)
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     proxy_salt: bytes = field(default=b"", compare=False)
@@ -251,7 +259,9 @@ class CoopState:
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
-        default=StateHashCache(({},) * 10, incremental_trie.EMPTY_TRIE), compare=False, repr=False
+        default_factory=lambda: StateHashCache(({},) * len(_TABLE_ENCODERS), incremental_trie.EMPTY_TRIE),
+        compare=False,
+        repr=False,
     )
     """Hashes of this state or an ancestor, so that unchanged entries are not hashed again."""
 
@@ -363,6 +373,11 @@ class CoopState:
         changed = {entry.member_id: entry for entry in entries}
         return replace(self, members=MemberRoster(self.members | changed)) if changed else self
 
+    def with_name(self, member_id: bytes, name: str) -> CoopState:
+        """Return the state with a member's new trading name recorded."""
+        history = (*self.names.get(member_id, ()), NameEntry(name, self.slot, self.time_ms))
+        return replace(self, names={**self.names, member_id: history[-MAX_RECORDED_NAMES:]})
+
     def with_elected(self, elected: Iterable[bytes], until_ms: int) -> CoopState:
         """Return the state with the elected tellers replaced."""
         chosen = tuple(elected)
@@ -442,6 +457,7 @@ class CoopState:
 
 _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
     "members": lambda _, entry: entry.row,
+    "names": lambda member_id, history: (b"name/" + member_id, encode([list(entry) for entry in history])),
     "polls": lambda _, entry: entry.row,
     "outcomes": lambda _, entry: entry.row,
     "policy_entries": lambda name, entry: (
@@ -503,4 +519,5 @@ def create_genesis_state(genesis: CoopGenesis) -> CoopState:
         members=members,
         policy_entries=policy,
         charter=resolve_rules(genesis.charter),
+        names={member_id: (NameEntry(name, 0, time_ms),) for member_id, name in genesis.founder_names.items()},
     )

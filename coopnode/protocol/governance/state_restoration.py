@@ -30,6 +30,7 @@ from coopnode.protocol.governance.state import (
     HoldEntry,
     MemberEntry,
     MemberRoster,
+    NameEntry,
     PolicyEntry,
     PollOutcome,
     ProxyEntry,
@@ -37,6 +38,7 @@ from coopnode.protocol.governance.state import (
 
 ENTRY_KINDS = (
     "member",
+    "name",
     "poll",
     "outcome",
     "policy",
@@ -102,6 +104,7 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
         members=MemberRoster(
             (key, parse_member_entry(key, value, absences.get(key, 0))) for key, value in by_kind["member"].items()
         ),
+        names={key: tuple(NameEntry(*entry) for entry in value) for key, value in by_kind["name"].items()},
         policy_entries={key.decode(): PolicyEntry(*value) for key, value in by_kind["policy"].items()},
         charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
         elected=tuple(elected),

@@ -52,7 +52,7 @@ WITHDRAWAL, AMENDMENT, ENDORSEMENT = "withdrawal", "amendment", "endorsement"
 NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignation", "proxy"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
-READY, HEARTBEAT = "ready", "heartbeat"
+READY, HEARTBEAT, RENAME = "ready", "heartbeat", "rename"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
@@ -241,6 +241,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     # Statements about one's own status name the latest known slot to prevent replay.
     LEAVE: StatementSchema({"slot": _CHAIN_SLOT, "reason": validation.text(0, 2000)}),
     REACTIVATE: StatementSchema({"slot": _CHAIN_SLOT}),
+    RENAME: StatementSchema({"slot": _CHAIN_SLOT, "name": validation.text(1, MAX_NAME_BYTES)}),
     INVITATION: StatementSchema(
         {
             "nonce": validation.binary(16),

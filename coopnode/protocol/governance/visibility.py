@@ -14,7 +14,7 @@ from coopnode.protocol.governance.statements import SignedStatement
 
 StateRows = tuple[tuple[bytes, bytes], ...]
 _PUBLIC_ENTRY_KINDS = frozenset(
-    {b"tellers", b"member", b"policy", b"charter", b"office", b"outcome", b"attested", b"invitation"}
+    {b"tellers", b"member", b"name", b"policy", b"charter", b"office", b"outcome", b"attested", b"invitation"}
 )
 _IMPERSONAL_EFFECTS = frozenset({"resolve", "set_parameter", "set_by_median", "set_rule", "spend"})
 

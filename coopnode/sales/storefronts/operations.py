@@ -41,6 +41,7 @@ def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront
         raise InvalidInputError(
             "The storefront name must contain letters or digits, because its URL is derived from it."
         )
+    context.check_name(tx, request.name)
     existing = own_records.get_own_record(tx, context, STOREFRONT, slug.encode())
     record = {} if existing is None else records.decode_record(STOREFRONT, slug.encode(), existing)
     updates = {

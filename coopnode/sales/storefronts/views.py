@@ -61,7 +61,7 @@ def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key:
     )
     if record is None or not load_visibility(tx, context).shows_member(member_id):
         raise NotFoundError("Shop not found.")
-    return _to_schema(member_id, encoded_key, record)
+    return _to_schema(tx, context, member_id, encoded_key, record)
 
 
 def list_storefronts(tx: Transaction, context: NodeContext, member_id: bytes) -> tuple[StorefrontSchema, ...]:
@@ -69,7 +69,8 @@ def list_storefronts(tx: Transaction, context: NodeContext, member_id: bytes) ->
     if not load_visibility(tx, context).shows_member(member_id):
         return ()
     return tuple(
-        _to_schema(member_id, key, record) for key, record in _load_records(tx, context, member_id, STOREFRONT)
+        _to_schema(tx, context, member_id, key, record)
+        for key, record in _load_records(tx, context, member_id, STOREFRONT)
     )
 
 
@@ -127,11 +128,15 @@ def resolve_sections(
     return list(map(resolve, filter(is_shown, load_sections(tx, context, curator, storefront.key))))
 
 
-def _to_schema(member_id: bytes, key: bytes, record: Mapping[str, Any]) -> StorefrontSchema:
+def _to_schema(
+    tx: Transaction, context: NodeContext, member_id: bytes, key: bytes, record: Mapping[str, Any]
+) -> StorefrontSchema:
     return StorefrontSchema(
         member=member_id.hex(),
         key=key.decode(errors="replace"),
-        name=record["name"],
+        name=record["name"]
+        if context.membership is None
+        else context.get_trading_names(tx).screen_name(record["name"], member_id),
         text=record.get("text", ""),
         color=f"{record['color']:06x}" if "color" in record else "",
         logo=record["logo"].hex() if "logo" in record else None,

@@ -48,10 +48,9 @@ class PredecessorTable:
         """Record a member of the co-op that this node is leaving."""
         self._db.execute("INSERT OR REPLACE INTO predecessor_members VALUES (?, ?, ?)", (member_id, name, state_proof))
 
-    def get_member_name(self, member_id: bytes) -> str | None:
-        """Return the name that a member had in a predecessor, or None."""
-        row = self._db.execute("SELECT name FROM predecessor_members WHERE member_id = ?", (member_id,)).fetchone()
-        return None if row is None else str(row[0])
+    def get_member_names(self) -> dict[bytes, str]:
+        """Return the names that members had in a predecessor, by member ID."""
+        return {bytes(row[0]): row[1] for row in self._db.execute("SELECT member_id, name FROM predecessor_members")}
 
     def get_state_proof(self, member_id: bytes) -> bytes | None:
         """Return the proof that a trading partner and this member both belonged to a predecessor, or None."""

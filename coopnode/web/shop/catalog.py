@@ -5,6 +5,7 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, partial
 from urllib.parse import urlencode
@@ -174,8 +175,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             alternatives = find_alternative_offers(get_search_service(), tx, catalog, listing["member"], listing["sku"])
             sellers = _get_seller_details(tx, catalog, alternatives, {})
             shipping_methods = shipping_terms.list_shipping_terms(tx, member_id)
+            holder_id = node.context.get_trading_names(tx).find_holder(listing.get("brand", ""), member_id)
             return {
                 "listing": listing,
+                "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
                 "seller": catalog.get_member(member_id),
                 "shipping_methods": shipping_methods,
                 "other_offers": alternatives,
@@ -189,9 +192,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
     def _build_comparison(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
     ) -> Json:
-        """Return the context for comparing offers. The most detailed listing describes the product."""
+        """Return the context for comparing offers. The most detailed of the commonest title describes the product."""
+        seller_counts = Counter(title for title, _member in {(offer["title"], offer["member"]) for offer in offers})
         return {
-            "listing": max(offers, key=_detail_score),
+            "listing": max(offers, key=lambda offer: (seller_counts[offer["title"]], _detail_score(offer))),
             "offers": sorted(offers, key=_price_sort_key),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
         }

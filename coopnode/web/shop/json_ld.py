@@ -22,29 +22,43 @@ _SCRIPT_ESCAPES = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\
 
 
 def build_product(listings: Sequence[Json], site_url: str) -> Json:
-    """Describe listings as a schema.org Product with one offer each. The first listing supplies the description.
+    """Describe listings as a schema.org Product with one offer each. `site_url` has no trailing slash.
 
-    `site_url` has no trailing slash.
+    A Product's properties apply to all of its offers, so it gets only those on which all listings agree. If they
+    differ, each offer has its seller's own description in `itemOffered`.
     """
-    first = listings[0]
+    first, *others = descriptions = list(map(_describe_listing, listings))
+    shared = {name: value for name, value in first.items() if all(other.get(name) == value for other in others)}
+    offers = [
+        build_offer(listing, site_url) | ({} if description == shared else {"itemOffered": description})
+        for listing, description in zip(listings, descriptions, strict=True)
+    ]
     data: Json = {
         "@context": SCHEMA_ORG_CONTEXT,
+        "name": shared.get("gtin") or shared.get("mpn"),
+        **shared,
+        "sku": listings[0]["sku"] if len(listings) == 1 else None,
+        "offers": _aggregate_offers(listings, offers),
+    }
+    return _drop_empty(data)
+
+
+def _describe_listing(listing: Json) -> Json:
+    data: Json = {
         "@type": "Product",
-        "name": first["title"],
-        "description": first.get("text"),
-        "sku": first["sku"] if len(listings) == 1 else None,
-        "gtin": first.get("gtin"),
-        "mpn": first.get("mpn"),
-        "brand": {"@type": "Brand", "name": first["brand"]} if "brand" in first else None,
-        "category": " > ".join(first.get("category", ())),
-        "keywords": ", ".join(first.get("tags", ())),
-        "image": [url for url in first.get("image_urls", ()) if _is_http_url(url)],
-        "weight": _quantitative_value(str(first["weight_g"]), "GRM") if "weight_g" in first else None,
+        "name": listing["title"],
+        "description": listing.get("text"),
+        "gtin": listing.get("gtin"),
+        "mpn": listing.get("mpn"),
+        "brand": {"@type": "Brand", "name": listing["brand"]} if "brand" in listing else None,
+        "category": " > ".join(listing.get("category", ())),
+        "keywords": ", ".join(listing.get("tags", ())),
+        "image": [url for url in listing.get("image_urls", ()) if _is_http_url(url)],
+        "weight": _quantitative_value(str(listing["weight_g"]), "GRM") if "weight_g" in listing else None,
         "additionalProperty": [
             {"@type": "PropertyValue", "name": name, "value": value}
-            for name, value in first.get("attributes", {}).items()
+            for name, value in listing.get("attributes", {}).items()
         ],
-        "offers": _aggregate_offers(listings, site_url),
     }
     return _drop_empty(data)
 
@@ -123,9 +137,8 @@ def render_script_tag(value: Json) -> Markup:
     return Markup(html)  # noqa: S704 - characters that could close the element are escaped above
 
 
-def _aggregate_offers(listings: Sequence[Json], site_url: str) -> Json:
+def _aggregate_offers(listings: Sequence[Json], offers: list[Json]) -> Json:
     """Return a single Offer, or an AggregateOffer with a price range if the currencies match."""
-    offers = [build_offer(listing, site_url) for listing in listings]
     if len(offers) == 1:
         return offers[0]
     data: Json = {"@type": "AggregateOffer", "offerCount": len(offers), "offers": offers}

@@ -34,6 +34,7 @@ ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
     "leave": {"statement": SIGNED},
     "reactivate": {"statement": SIGNED},
     "ready": {"statement": SIGNED},
+    "rename": {"statement": SIGNED},
     "silent": {"members": array_of(1, 256, MEMBER), "dormant": boolean},
     "return": {"statement": SIGNED},
     "evidence": {"first": SIGNED, "second": SIGNED},
@@ -62,6 +63,8 @@ def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
             apply_key_change(state, action["member"], action["log"])
         case "evidence":
             apply_evidence(state, action["first"], action["second"])
+        case "rename":
+            apply_rename(state, action["statement"])
         case "silent":
             apply_silence(state, action["members"], is_dormant=action["dormant"])
         case "open":
@@ -118,6 +121,16 @@ def apply_key_change(state: ReferenceState, member: bytes, encoded_log: list[byt
         successor_priority(current, previous)
         previous = current
     state.record_identity(member, encoded_log)
+
+
+def apply_rename(state: ReferenceState, data: bytes) -> None:
+    parsed = parse_statement(data, "rename")
+    require(state.is_member(parsed["member"]), "not_member")
+    state.verify(parsed)
+    history = state.names.get(parsed["member"], [])
+    name, slot, _ = history[-1] if history else (None, 0, 0)
+    require(slot <= parsed["slot"] < state.slot and parsed["name"] != name, "bad_action")
+    state.names[parsed["member"]] = [*history[-3:], [parsed["name"], state.slot, state.time_ms]]
 
 
 def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:

@@ -184,6 +184,7 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     ),
     "leave": ({"slot": CHAIN_SLOT, "reason": text_field(0, 2000)}, []),
     "reactivate": ({"slot": CHAIN_SLOT}, []),
+    "rename": ({"slot": CHAIN_SLOT, "name": text_field(1, 120)}, []),
     "proposal": (
         {
             "title": text_field(1, 500),

@@ -189,6 +189,7 @@ class ReferenceState:
         self.elected_until = 0
         self.absence_salt = self.proxy_salt = b""
         self.members: dict[bytes, StateRow] = {}
+        self.names: dict[bytes, list[list[Any]]] = {}
         self.policy: dict[str, list[Any]] = {}
         self.charter: dict[str, list[Any]] = {}
         self.offices: dict[str, dict[bytes, int]] = {}
@@ -232,6 +233,7 @@ class ReferenceState:
         for (about, criterion), authors in self.attested.items():
             if authors:
                 out[b"attested/" + about + criterion.encode()] = [[item, authors[item]] for item in sorted(authors)]
+        out |= {b"name/" + item: history for item, history in self.names.items()}
         out |= {b"invitation/" + item: number for item, number in self.uses.items()}
         if self.proxies:
             out[b"proxies"] = [self.proxy_salt, [[giver, *self.proxies[giver]] for giver in sorted(self.proxies)]]
@@ -258,6 +260,8 @@ class ReferenceState:
                     self.members[rest] = dict(
                         zip(PUBLIC_MEMBER_FIELDS, value, strict=True), absent_ms=absent.get(rest, 0)
                     )
+                case b"name":
+                    self.names[rest] = value
                 case b"policy":
                     self.policy[rest.decode()] = value
                 case b"charter":
@@ -372,6 +376,7 @@ class ReferenceState:
         status = "associate" if application.get("associate") else "newcomer"
         member_row = [status, last["key"], last["epoch"], last["id"], sponsor, self.slot, self.time_ms, 0, 0, 0, None]
         self.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
+        self.names[member] = [[application["name"], self.slot, self.time_ms]]
         self.add_identities(application["log"])
 
     def meets_criterion(self, member: bytes, criterion: str) -> bool:
@@ -442,10 +447,14 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
     require(sha256(body) == coop, "wrong_coop")
     charter = decode_canonical(body, 16384)
     check_version(charter)
-    check_fields(charter, GENESIS, {"predecessors": array_of(1, 64, binary(32))})
+    check_fields(
+        charter, GENESIS, {"names": array_of(1, 100, text_field(1, 120)), "predecessors": array_of(1, 64, binary(32))}
+    )
     founders, time_ms = charter["founders"], charter["time_ms"]
     require(founders == sorted(set(founders)), "not_canonical")
+    require("names" not in charter or len(charter["names"]) == len(founders), "wrong_shape")
     state = ReferenceState(coop, time_ms)
+    state.names = {founders[index]: [[name, 0, time_ms]] for index, name in enumerate(charter.get("names", []))}
     state.add_identities(log)
     for member in state.logs:
         state.identity(member)

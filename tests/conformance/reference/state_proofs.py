@@ -33,7 +33,17 @@ PROVED_ROW = tuple_of(
 HEADER = tuple_of(integer(0, 2**48), integer(1, 2**48), binary(32), integer(0, 2**53), binary(32), binary(32))
 BEFORE = tuple_of(array_of(0, MAX_BYTES, tuple_of(BYTES, BYTES)), array_of(0, 2048, HEADER))
 STEP = tuple_of(BYTES, array_of(0, MAX_BYTES, PROVED_ROW), nil_or(BEFORE))
-PUBLIC_KINDS = (b"tellers", b"member", b"policy", b"charter", b"office", b"outcome", b"attested", b"invitation")
+PUBLIC_KINDS = (
+    b"tellers",
+    b"member",
+    b"name",
+    b"policy",
+    b"charter",
+    b"office",
+    b"outcome",
+    b"attested",
+    b"invitation",
+)
 STATE_PROOF = tuple_of(integer(1, 1), BYTES, array_of(0, MAX_BYTES, SIGNED), array_of(0, MAX_BYTES, STEP))
 ProvedRows = dict[bytes, bytes | None]
 

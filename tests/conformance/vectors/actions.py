@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, EXPELLED, LEFT, NEWCOMER, AttestationEntry
+from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, EXPELLED, LEFT, NEWCOMER, AttestationEntry, NameEntry
 from tests.conformance.vectors.builders import (
     NOW_MS,
     Vector,
@@ -387,6 +387,28 @@ def build_membership_vectors() -> list[Vector]:
     return vectors
 
 
+def build_rename_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    history = tuple(NameEntry(f"Mill {slot}", slot, AT_MS - 1_000 + slot) for slot in (10, 20, 30, 40))
+    named = BASE_STATE.with_changes(names={make_member_id("anna"): history})
+
+    def add_case(case: str, description: str, expect: str, author: str = "anna", **changes: Any) -> None:
+        data = COOP.sign_statement("rename", author, {"slot": 100, "name": "Valley Mill", **changes})
+        action = {"kind": "rename", "statement": flip_bit(data, 0) if expect == "bad_signature" else data}
+        add_block_vector(vectors, f"rename: {case}", description, [action], expect, fixture=named)
+
+    add_case("first name", "a founder whom the genesis does not name", "ok", "bert")
+    add_case("fifth name", "the oldest is dropped", "ok")
+    add_case("another member's name", "blocks do not compare names", "ok", "bert", name="Mill 40")
+    add_case("unchanged", "it is the current name", "bad_action", name="Mill 40")
+    add_case("signed in the slot of the last name", "slot 40", "ok", slot=40)
+    add_case("replayed", "slot 39, renamed in 40", "bad_action", slot=39)
+    add_case("names the block itself", "a future block", "bad_action", slot=101)
+    add_case("former member", "does not belong to the co-op", "not_member", "hugo")
+    add_case("forged", "one bit is flipped", "bad_signature")
+    return vectors
+
+
 def build_key_change_vectors() -> list[Vector]:
     vectors: list[Vector] = []
     anna = make_identity("anna")
@@ -592,6 +614,7 @@ def build_action_vectors() -> list[Vector]:
     generators = (
         build_admission_vectors,
         build_attestation_vectors,
+        build_rename_vectors,
         build_key_change_vectors,
         build_membership_vectors,
         build_presence_vectors,

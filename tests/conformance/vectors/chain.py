@@ -134,6 +134,8 @@ def build_genesis_vectors() -> list[Vector]:
     by_new_key = [blocks.sign_genesis(body, make_seed(f"{names[0]} key 1")), *signatures[1:]]
     add_genesis("genesis signed with a later key", "the latest key signed", bundle=[body, by_new_key, [*log, after]])
     add_genesis("later key unknown", "its statement is missing", "bad_signature", bundle=[body, by_new_key, log])
+    add_charter("named founders", "in the order of founders", names=["Mill", "Dairy", "Bakery"])
+    add_charter("a name is missing", "one per founder", "wrong_shape", names=["Mill", "Dairy"])
     add_charter("successor", "continues another co-op", predecessors=[make_bytes("predecessor", 32)])
     add_charter("no predecessors", "omitted if empty", "out_of_range", predecessors=[])
     add_genesis("another co-op", "the ID comes from elsewhere", "wrong_coop", coop_id=make_bytes("other", 32))

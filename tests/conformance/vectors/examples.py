@@ -176,7 +176,7 @@ def _messaging_examples() -> dict[str, list[Row]]:
 
 def build_offer_proof() -> tuple[bytes, bytes]:
     """Return the co-op ID and the offer proof of example.md: Anna has admitted Bert, who sells rye bread."""
-    chain = ProvableChain("anna").admit("bert")
+    chain = ProvableChain("anna", has_fee=False).admit("bert")  # The state must fit in one leaf.
     state_proof = chain.encode_proof([chain.make_step(0, MEMBER_PREFIX + make_member_id("bert"))], ["bert"])
     wanted = {"listing": SKU, "stock": SKU + b"\0", "profile": b"self"}
     catalog = {

@@ -479,6 +479,7 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     },
     "leave": {"slot": 0, "reason": "I retire."},
     "reactivate": {"slot": 0},
+    "rename": {"slot": 0, "name": "Valley Shop"},
     "withdrawal": {"proposal": PROPOSAL_ID},
     "amendment": {
         "proposal": PROPOSAL_ID,
@@ -615,6 +616,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
     "candidacy": {"accept": [(1, "wrong_shape"), (False, "ok")]},
     "resignation": {"office": [("", "out_of_range")]},
     "proxy": {"holder": [(None, "wrong_shape")]},
+    "rename": {"name": [("", "out_of_range"), ("x" * 121, "out_of_range")]},
     "reactivate": {"slot": [(2**48 + 1, "out_of_range")]},
     "ballot_list": {
         "poll": [(bytes(31), "wrong_shape")],

@@ -35,8 +35,8 @@ PEOPLE = ("anna", "bert", "cleo", "dora", "emil", "fred")
 class ProvableChain:
     """A chain that keeps every state, so that a proof can be built for any block."""
 
-    def __init__(self, *founders: str) -> None:
-        self.coop = VectorCoop(founders, policy={"fee_bp": 150, "wait_ms": 0})
+    def __init__(self, *founders: str, has_fee: bool = True) -> None:
+        self.coop = VectorCoop(founders, policy={"wait_ms": 0, **({"fee_bp": 150} if has_fee else {})})
         self.builder = ChainBuilder(self.coop)
         self.builder.identities = self.coop.make_known_identities(*PEOPLE)
         self.states: list[CoopState] = []

@@ -98,12 +98,20 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/catalog/member_names.py",
+        "coopnode/core/trading_names.py",
         (
-            "        is_ambiguous = self._skeleton_counts[get_name_skeleton(name)] > (member_id in "
-            "self._state.members)",
-            "        is_ambiguous = False",
-            "unit/governance/test_member_names.py::test_identical_names_are_shown_with_id_prefix",
+            "            if self.find_holder(name, member_id) is None and (cleaned := clean_name(name)):",
+            "            if cleaned := clean_name(name):",
+            "unit/governance/test_member_names.py::test_imitated_name_is_replaced_and_its_holder_warned",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/shop/json_ld.py",
+        (
+            "    shared = {name: value for name, value in first.items() if "
+            "all(other.get(name) == value for other in others)}",
+            "    shared = first",
+            "unit/web/shop/test_impersonation.py::test_text_appears_only_as_its_sellers",
         ),
     ),
     *_in_file(

@@ -1,14 +1,24 @@
-"""Tests for resolving member names and disambiguating identical ones."""
+"""Tests for resolving member names and for keeping members from posing as each other."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
-from coopnode.catalog.member_names import MemberNames, get_name_skeleton, resolve_member
+from coopnode.catalog.member_names import resolve_member
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.confusables import get_skeletons
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.trading_names import TradingNames
+from coopnode.governance.operator_alerts import get_alerts
+from coopnode.governance.proposal_warnings import iter_name_warnings
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.p2p.items import ItemKind
-from tests.support.members import InMemoryCoop, sign_contact
+from coopnode.sales.storefronts.rpc_schemas import SetStorefront
+from tests.support.members import InMemoryCoop, force_rename, sign_contact
+from tests.support.rpc import rpc
+from tests.unit.protocol.builders import make_coop
 
 ANNA, ANNE, BERT = bytes([0xAB] * 20), bytes([0xAB, 0xCD] * 10), bytes([0x12] * 20)
 MEMBERS = [(ANNA, "Anna"), (ANNE, "Anna's Bread"), (BERT, "Bert")]
@@ -40,43 +50,129 @@ def test_ambiguous_or_unknown_name_is_rejected() -> None:
         resolve_member("x", [(bytes([index]) * 20, f"x{index}") for index in range(8)], "the list")
 
 
-def test_identical_names_are_shown_with_id_prefix(net: InMemoryCoop) -> None:
-    net.create_coop("anna", "bert")
-    for name in ("anna", "bert"):
-        net.submit_items("anna", None, ItemKind.STATEMENT, sign_contact(net[name], "Valley Shop", revision=2**50))
-    context = net["anna"].context
-    ids = [net[name].member_id for name in ("anna", "bert")]
+def test_imitated_name_is_replaced_and_its_holder_warned(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "cora")
+    force_rename(net, "bert", "\u0410NNA.")
+    assert get_names(net) == ["anna", "bert", "cora"]
+    (warning,) = get_warnings(net, "anna")
+    assert net["bert"].member_id.hex()[:12] in warning
+    assert get_warnings(net, "cora") == []
 
-    def get_display_names() -> list[str]:
-        return context.database.read(
-            lambda tx: [
-                MemberNames(CatalogReader(tx, context), context.require_membership().roster).get_name(member_id)
-                for member_id in ids
-            ]
-        )
-
-    assert get_display_names() == [f"Valley Shop ({member_id.hex()[:12]})" for member_id in ids]
-    net.submit_items("anna", None, ItemKind.STATEMENT, sign_contact(net["bert"], "Hill Shop", revision=2**50 + 1))
-    assert get_display_names() == ["Valley Shop", "Hill Shop"]
+    rename(net, "anna", "Anna")  # A new spelling keeps the precedence of the old one.
+    assert get_names(net) == ["Anna", "bert", "cora"]
+    force_rename(net, "bert", "Bert's Bakery")
+    assert (get_names(net), get_warnings(net, "anna")) == (["Anna", "Bert's Bakery", "cora"], [])
 
 
-CONFUSABLE_NAMES = {
-    "left-to-right mark": "Valley\u200e Shop",
-    "bidi override": "\u202dValley Shop\u202c",
-    "zero-width space": "Val\u200bley Shop",
-    "Cyrillic homoglyphs": "V\u0430ll\u0435y Sh\u043ep",
-    "full width": "\uff36alley Shop",
-    "no-break space": "Valley\u00a0Shop",
-    "figures": "Va11ey Sh0p",
-    "accent": "Vall\u00e9y Shop",
-}
+def test_contact_statement_does_not_change_the_name(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "cora")
+    net.submit_items("cora", None, ItemKind.STATEMENT, sign_contact(net["bert"], "anna", revision=2**50))
+    assert get_names(net) == ["anna", "bert", "cora"]
 
 
-@pytest.mark.parametrize("what", CONFUSABLE_NAMES)
-def test_confusable_names_compare_equal(what: str) -> None:
-    assert get_name_skeleton(CONFUSABLE_NAMES[what]) == get_name_skeleton("Valley Shop")
-    assert CONFUSABLE_NAMES[what].casefold() != "valley shop"  # case folding alone would miss it
+def test_own_node_refuses_a_taken_name(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "cora")
+    rename(net, "anna", "Valley Shop")
+    for name in ("Va1ley-Shop", "anna"):  # The old name stays reserved.
+        rename(net, "bert", name)
+        assert len(net["cora"].context.require_membership().roster.names[net["bert"].member_id]) == 1
+        assert "could be mistaken for the member 'Valley Shop'" in get_warnings(net, "bert")[0]
+        with pytest.raises(InvalidInputError, match="could be mistaken"):
+            net.run_operation("bert", rpc(SetProfile), profile={"name": name})
+        with pytest.raises(InvalidInputError, match="could be mistaken"):
+            net.run_operation("bert", rpc(SetStorefront), name=name)
+
+
+def rename(net: InMemoryCoop, member: str, name: str) -> None:
+    net[member].context.config = replace(net[member].context.config, name=name)
+    net.run_operation(member, lambda tx, context: (None, context.publish_contact(tx, [])))
+    net.run_checks()
+
+
+def get_names(net: InMemoryCoop) -> list[str]:
+    context = net["cora"].context
+    ids = [net[name].member_id for name in ("anna", "bert", "cora")]
+    return context.database.read(lambda tx: list(map(CatalogReader(tx, context).get_member_name, ids)))
+
+
+def get_warnings(net: InMemoryCoop, member: str) -> list[str]:
+    return [alert.text for alert in net[member].context.database.read(get_alerts, net[member].context)]
+
+
+def make_names(*records: tuple[int, int, str], now_ms: int = 0) -> tuple[TradingNames, list[bytes]]:
+    """Return the names of three members after blocks at time 0 that record (slot, member index, name)."""
+    state = make_coop(3).state
+    for slot, index, name in records:
+        state = replace(state, slot=slot, time_ms=0).with_name(state.current[index], name)
+    return TradingNames(replace(state, time_ms=now_ms), {}, 0), list(state.current)
+
+
+def test_names_recorded_in_one_block_are_both_replaced() -> None:
+    names, ids = make_names((1, 0, "Mill"), (2, 0, "Dairy"), (2, 1, "Dairy"))
+    assert list(map(names.get_name, ids[:2])) == ["Mill", ids[1].hex()[:12]]
+
+
+@pytest.mark.parametrize(("days", "is_reserved"), [(364, True), (365, False)])
+def test_old_name_is_reserved_for_a_year(days: int, *, is_reserved: bool) -> None:
+    names, ids = make_names((1, 0, "Mill"), (2, 0, "Dairy"), now_ms=days * 86_400_000)
+    assert (names.find_holder("Mill", ids[1]) == ids[0]) == is_reserved
+
+
+def test_name_from_predecessor_takes_precedence() -> None:
+    state = make_coop(2).state
+    late_id, early_id = state.current
+    state = replace(state.with_name(early_id, "Mill"), slot=9).with_name(late_id, "Mill")
+    assert TradingNames(state, {late_id: "Mill"}, state.time_ms).get_name(late_id) == "Mill"
+
+
+def test_bidi_override_cannot_spell_a_name_backwards() -> None:
+    names, ids = make_names((1, 0, "Mill"), (2, 1, "\u202elliM"))
+    assert names.get_name(ids[1]) == "lliM"
+
+
+@pytest.mark.parametrize(("name", "count"), [("Valley Shop Ltd", 1), ("Volley Shop", 1), ("Hill Farm", 0)])
+def test_voters_are_warned_of_a_similar_name(name: str, count: int) -> None:
+    names, ids = make_names((1, 0, "Valley Shop"))
+    harness = make_coop(4)
+    applicant = next(member for member in harness.members if member.member_id != ids[0])
+    application = harness.sign_statement(applicant, "application", invitation=bytes(32), name=name, log=[bytes(65)])
+    proposal = replace(application, fields={"effect": {"kind": "admit", "application": application.signed.to_bytes()}})
+    assert list(iter_name_warnings(proposal, names)) == count * [
+        "The applicant's name resembles that of the member 'Valley Shop'."
+    ]
+
+
+CONFUSABLE_NAMES = [
+    ("Valley Shop", "Valley\u200e Shop"),
+    ("Valley Shop", "\u202dValley Shop\u202c"),
+    ("Valley Shop", "Val\u200bley\u3164Shop\ufe0f"),
+    ("Valley Shop", "V\u0430ll\u0435y Sh\u043ep"),
+    ("Valley Shop", "\uff36alley\u00a0Shop"),
+    ("Valley Shop", "Va1Iey Sh0p"),
+    ("Valley Shop", "VALL\u00c9Y-SHOP \u2713"),
+    ("Valley Shop", "Valley|Shop"),
+    ("Valley Shop", "Va||ey Shop"),
+    ("Valley Shop", "\u13d9alley \u13daho\U0001d429"),
+    ("Anna's Farm", "Anna\u02bcs Farrn"),
+    ("Anna's Farm", "ANNAS FARM"),
+    ("Hof", "\u0397of"),
+    ("\u03b7\u03bb\u03b9\u03bf\u03c2", "\u0397\u039b\u0399\u039f\u03a3"),
+    ("Stra\u00dfe", "STRASSE"),
+    # The examples of UTS #39, section 4.
+    ("paypal", "p\u0430yp\u0430l"),
+    ("scope", "\u0455\u0441\u043e\u0440\u0435"),
+    ("\u01c9eto", "ljeto"),
+    # Katakana and the ideographs that look like them.
+    ("\u30ab\u30d5\u30a7", "\u529b\u30d5\u30a7"),
+]
+
+
+@pytest.mark.parametrize(("name", "imitation"), CONFUSABLE_NAMES)
+def test_confusable_names_share_a_skeleton(name: str, imitation: str) -> None:
+    assert get_skeletons(name) & get_skeletons(imitation)
 
 
 def test_distinct_names_stay_distinct() -> None:
-    assert len({get_name_skeleton(name) for name in ("Valley Shop", "Volley Shop", "Magasin", "Лавка", "店")}) == 5
+    names = ("Valley Shop", "Volley Shop", "Shop 1", "Shop 2", "Лавка", "店", "バン", "ハン", "काम", "कम", "🍎", "🍐")
+    skeletons = [skeleton for name in names for skeleton in get_skeletons(name)]
+    assert len(skeletons) == len(set(skeletons))

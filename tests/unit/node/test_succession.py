@@ -117,7 +117,9 @@ def test_only_a_members_successor_can_be_joined(net: InMemoryCoop) -> None:
     old_genesis, stranger = net["bert"].context.require_membership().genesis, net.create_member("eve").context
     genesis = found_successor(net)
     text = net.create_invitation("anna", days=1)
-    forged = sign_sole_genesis(stranger.keys, stranger.env, "X", policy={}, rules={}, predecessors=genesis.predecessors)
+    forged = sign_sole_genesis(
+        stranger.keys, stranger.env, "X", founder_name="X", policy={}, rules={}, predecessors=genesis.predecessors
+    )
 
     for refused, message in (
         (old_genesis, "already belong"),
@@ -153,7 +155,9 @@ def test_successor_signed_with_a_replaced_key_is_refused(net: InMemoryCoop) -> N
 
     for identity, predecessors in product((old_identity, anna.keys.identity), ([old_id], [old_id, bytes(32)])):
         keys: Any = SimpleNamespace(identity=identity, signing_seed=stolen_seed)
-        forged = sign_sole_genesis(keys, anna.env, "X", policy={}, rules={}, predecessors=predecessors)
+        forged = sign_sole_genesis(
+            keys, anna.env, "X", founder_name="X", policy={}, rules={}, predecessors=predecessors
+        )
         with pytest.raises(InvalidInputError, match="current key"):
             join_successor(net, "bert", forged, text)
 

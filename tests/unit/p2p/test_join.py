@@ -55,6 +55,15 @@ async def test_member_name_requests_are_bounded_by_roster(
             assert names == {anna.context.member_id: "anna", bert.context.member_id: "bert"}
 
 
+async def test_applicant_with_a_members_name_does_not_apply(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        (anna,) = await cluster.create_coop("anna")
+        invitation = await anna.run_operation(rpc(CreateInvitation), endpoints=[anna.node.url])
+        with pytest.raises(NodeError, match="could be mistaken for the member 'anna'"):
+            await cluster.join("ANNA_", invitation["invitation"])
+        assert len(anna.context.require_membership().roster.members) == 1
+
+
 async def test_timeout_is_given_as_the_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     has_failed = asyncio.Event()
 

@@ -27,6 +27,7 @@ ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState
     "leave": membership_changes.apply_leave,
     "open": poll_lifecycle.apply_open_poll,
     "ready": membership_changes.apply_ready,
+    "rename": membership_changes.apply_rename,
     "silent": membership_changes.apply_silent,
     "return": membership_changes.apply_teller_return,
     "reactivate": membership_changes.apply_reactivate,

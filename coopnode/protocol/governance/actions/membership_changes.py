@@ -1,4 +1,4 @@
-"""Block actions on membership: admission, attestation, key change, leaving, presence and misconduct evidence.
+"""Block actions on membership: admission, attestation, key change, renaming, leaving, presence and misconduct evidence.
 
 Each action but `silent` carries the signed statements it is based on, so a block's proposer can delay an action but
 cannot forge one. See protocol/spec/consensus.md.
@@ -25,6 +25,7 @@ from coopnode.protocol.governance.statements import (
     REACTIVATE,
     READY,
     RECONVENE,
+    RENAME,
     RETURN,
     SKIP,
     SignedStatement,
@@ -43,7 +44,9 @@ _ADMIT = _action_fields("admit", invitation=_SIGNED, application=_SIGNED)
 _ATTEST = _action_fields("attest", attestations=validation.array(_SIGNED, 1, 64))
 _KEY = _action_fields("key", member=validation.binary(MEMBER_ID_BYTES), log=validation.array(_SIGNED, 1, 8))
 _EVIDENCE = _action_fields("evidence", first=_SIGNED, second=_SIGNED)
-_SELF_STATEMENT_FIELDS = {name: _action_fields(name, statement=_SIGNED) for name in (LEAVE, REACTIVATE, READY, RETURN)}
+_SELF_STATEMENT_FIELDS = {
+    name: _action_fields(name, statement=_SIGNED) for name in (LEAVE, REACTIVATE, READY, RENAME, RETURN)
+}
 _SILENT = _action_fields(
     "silent",
     members=validation.array(validation.binary(MEMBER_ID_BYTES), 1, MAX_SILENT_MEMBERS),
@@ -124,6 +127,27 @@ def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -
     if entry.status == DORMANT:
         entry = replace(entry, status=ACTIVE, since_slot=state.slot)
     return state.with_member(replace(entry, ready_ms=state.time_ms))
+
+
+def apply_rename(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record a member's new trading name. Raises ProtocolError (not_member, bad_action)."""
+    validation.check_fields(action, _SELF_STATEMENT_FIELDS[RENAME])
+    statement = statements.decode_statement_as(action["statement"], RENAME)
+    state.require_member(statement.member_id)
+    state.verify_statement(statement, block_context.get_identity)
+    if is_rename_obsolete(statement, state) or statement.fields["slot"] >= state.slot:
+        raise ProtocolError(
+            RejectionReason.BAD_ACTION, "the name is unchanged, or the statement names an outdated or future slot"
+        )
+    return state.with_name(statement.member_id, statement.fields["name"])
+
+
+def is_rename_obsolete(statement: SignedStatement, state: CoopState) -> bool:
+    """Return whether a `rename` statement repeats its author's current name or was signed before that was recorded."""
+    return any(
+        statement.fields["slot"] < current.slot or statement.fields["name"] == current.name
+        for current in state.names.get(statement.member_id, ())[-1:]
+    )
 
 
 def apply_silent(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:

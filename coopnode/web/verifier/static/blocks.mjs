@@ -76,7 +76,7 @@ const GENESIS_FIELDS = mapOf(
     charter: validatePollRules,
     policy: validatePolicy,
   },
-  { predecessors: array(1, 64, binary(32)) },
+  { names: array(1, 100, text(1, 120)), predecessors: array(1, 64, binary(32)) },
 );
 const GENESIS_BUNDLE_ROW = tupleOf(
   binary(1, MAX_STATEMENT_BYTES),
@@ -98,6 +98,7 @@ export async function verifyGenesis(data, coopId) {
     (item, index) => index === 0 || compareBytes(genesis.founders[index - 1], item) < 0,
   );
   ensure(isOrdered, "not_canonical", "founders out of order");
+  ensure((genesis.names ?? genesis.founders).length === genesis.founders.length, "wrong_shape", "one name per founder");
 
   const identities = await Promise.all(statements.map(decodeIdentityStatement));
   const linkedIds = new Set(identities.filter((item) => item.seq === 0).map((item) => toHex(item.id)));

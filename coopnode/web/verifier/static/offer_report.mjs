@@ -141,7 +141,8 @@ function summarizeOffer({ results, details }, nowMs) {
   return {
     title: isolateText(listing.title),
     price: listing.price_minor === undefined ? "price on request" : formatListingPrice(listing),
-    seller: profile ? isolateText(profile.name) : `member ${toHex(head.memberId).slice(0, 12)}`,
+    // The profile's name is only the seller's own claim, so the ID is always shown.
+    seller: `${profile ? `${isolateText(profile.name)}, ` : ""}member ${toHex(head.memberId).slice(0, 12)}`,
     stock: stock ? `${describeStock(stock)}, updated ${formatAge(nowMs - stock.updated_at_ms)}` : "stock unknown",
   };
 }

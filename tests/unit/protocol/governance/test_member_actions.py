@@ -353,3 +353,17 @@ def test_later_identity_fork_does_not_invalidate_finalized_block() -> None:
         RejectionReason.IDENTITY_FROZEN
     ):  # By contrast, a live final vote is rejected until the fork is resolved.
         block_validation.verify_final_vote(finals[0], block, harness.state, harness.action_context)
+
+
+def test_rename_keeps_the_latest_four_names_and_cannot_be_replayed() -> None:
+    harness = make_coop(4)
+    who, renames = harness.members[0], []
+    for name in "ABCDE":
+        renames.append(make_member_action(harness, who, "rename", name=name))
+        harness.commit_block(renames[-1])
+    assert [entry.name for entry in harness.state.names[who.member_id]] == list("BCDE")
+    unchanged = make_member_action(harness, who, "rename", name="E")
+    premature = make_member_action(harness, who, "rename", name="F", slot=harness.state.slot + 9)
+    for action in (*renames, unchanged, premature):
+        with raises_rejection(RejectionReason.BAD_ACTION):
+            harness.commit_block(action)
