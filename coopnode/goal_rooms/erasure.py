@@ -7,21 +7,17 @@ section 5.4.
 
 from __future__ import annotations
 
-import hashlib
-
 from coopnode.goal_rooms import guest_links, notifications, service, testimonial_operations
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
 from coopnode.protocol.messaging.messages import (
-    THREAD_ID_BYTES,
-    decode_direct_message,
     get_party_member_id,
     make_party_id,
+    make_thread_id,
 )
 from coopnode.sales.cart import guest_retention
-from coopnode.storage import Transaction
 
 
 def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
@@ -53,21 +49,15 @@ def apply_erasure_request(mailbox: MessageBox, room_id: bytes) -> None:
         _delete_copy(mailbox, loaded)
 
 
-def delete_room_thread(tx: Transaction, thread_id: bytes) -> None:
-    """Delete a thread of room messages. The sender chooses thread IDs, so a thread with anything else is kept."""
-    if all(decode_direct_message(data).kind == ROOM_ENTRY_KIND for data in tx.messages.list_thread(thread_id)):
-        tx.messages.delete_thread(thread_id)
-
-
 def _erase_everywhere(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     room_id, own_id = loaded.room_id, mailbox.context.member_id
     holders = {*mailbox.tx.goal_rooms.list_holders(room_id), *map(get_party_member_id, loaded.room.participants)}
     _delete_copy(mailbox, loaded)
     for member_id in sorted(holders - {own_id}):
         # The request needs a thread of its own, because the room's other threads have just been deleted.
-        thread_id = hashlib.sha256(b"coopnode/room-erase/v1\0" + room_id + own_id + member_id).digest()
+        thread_id = make_thread_id(ROOM_ENTRY_KIND, own_id, member_id, room_id + b"erase")
         body = {"room": room_id, "erase": True}
-        mailbox.send(ROOM_ENTRY_KIND, body, thread_id=thread_id[:THREAD_ID_BYTES], to=[make_party_id(member_id)])
+        mailbox.send(ROOM_ENTRY_KIND, body, thread_id=thread_id, to=[make_party_id(member_id)])
 
 
 def _delete_copy(mailbox: MessageBox, loaded: LoadedRoom) -> None:
@@ -77,7 +67,7 @@ def _delete_copy(mailbox: MessageBox, loaded: LoadedRoom) -> None:
         _delete_guest(mailbox, room_id, guest.seat)
     tx.notifications.delete_for_order(room_id, notifications.NOTIFICATION_SCOPE)
     for thread_id in tx.goal_rooms.list_threads(room_id):
-        delete_room_thread(tx, thread_id)
+        tx.messages.delete_thread(thread_id)
     tx.goal_rooms.erase_room(room_id)
 
 

@@ -54,8 +54,7 @@ _IDS = validation.array(validation.binary(32), 1, MAX_BATCH_ENTRIES)
 def derive_thread_id(room_id: bytes, sender: bytes, recipient: bytes, now_ms: int) -> bytes:
     """Return the ID of the direct message thread for sending a room's log to one peer. It changes periodically."""
     period = (now_ms // THREAD_PERIOD_MS).to_bytes(4, "big")
-    preimage = b"coopnode/room/v1\0" + room_id + sender + recipient + period
-    return hashlib.sha256(preimage).digest()[: messages.THREAD_ID_BYTES]
+    return messages.make_thread_id(ROOM_ENTRY_KIND, sender, recipient, room_id + period)
 
 
 # Sending
@@ -225,7 +224,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         room_id, sender = message.body["room"], message.member_id
         if rooms.is_erased(room_id):
             if sender != mailbox.context.member_id or not message.body.get("erase"):  # Our request is still to be sent.
-                erasure.delete_room_thread(mailbox.tx, thread_id)
+                mailbox.tx.messages.delete_thread(thread_id)
             break
         rooms.set_thread_cursor(thread_id, room_id, count)
         if message.body.get("erase"):

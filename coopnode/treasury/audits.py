@@ -6,7 +6,6 @@ protocol/spec/treasury.md, section 7.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -17,7 +16,13 @@ from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id, make_party_id
+from coopnode.protocol.messaging.messages import (
+    THREAD_ID_BYTES,
+    DirectMessage,
+    get_party_member_id,
+    make_party_id,
+    make_thread_id,
+)
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.treasury import audits
@@ -139,14 +144,16 @@ def _iter_evidence(mailbox: MessageBox, trade: TradeKey, thread_id: bytes) -> It
 # The treasurer
 
 
-def _get_thread_id(audit: AuditRow, member_id: bytes) -> bytes:
-    return hashlib.sha256(audit.audit_id + member_id).digest()[:THREAD_ID_BYTES]
+def _get_thread_id(mailbox: MessageBox, audit: AuditRow, member_id: bytes) -> bytes:
+    return make_thread_id(AUDIT, mailbox.context.member_id, member_id, audit.audit_id)
 
 
 def _send_request(mailbox: MessageBox, audit: AuditRow, member_id: bytes, thread_ids: Sequence[bytes]) -> None:
     body = dict(zip(("month", "currency", "seller", "buyer"), audit.trade, strict=True))
     threads = {"threads": list(thread_ids[: audits.MAX_REQUESTED_THREADS])}
-    mailbox.send(AUDIT, body | threads, thread_id=_get_thread_id(audit, member_id), to=[make_party_id(member_id)])
+    mailbox.send(
+        AUDIT, body | threads, thread_id=_get_thread_id(mailbox, audit, member_id), to=[make_party_id(member_id)]
+    )
 
 
 def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
@@ -154,7 +161,7 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
     own_id, members = context.member_id, audit.trade[2:]
     exchanges = {
-        member_id: _load_exchange(mailbox, _get_thread_id(audit, member_id))
+        member_id: _load_exchange(mailbox, _get_thread_id(mailbox, audit, member_id))
         for member_id in members
         if member_id != own_id
     }
@@ -173,7 +180,9 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     for member_id, (requests, _) in exchanges.items():
         presented = {item.message.thread_id for item in evidence if item.presenter_id == member_id}
         missing = sorted({item.message.thread_id for item in evidence} - presented)
-        sent_count = mailbox.load_thread(_get_thread_id(audit, member_id)).next_numbers.get(make_party_id(own_id))
+        sent_count = mailbox.load_thread(_get_thread_id(mailbox, audit, member_id)).next_numbers.get(
+            make_party_id(own_id)
+        )
         if missing and not requests and sent_count == 1:
             tx.treasury_totals.save_audit(replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None))
             _send_request(mailbox, audit, member_id, missing)

@@ -21,7 +21,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, make_party_id
+from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
 from coopnode.protocol.treasury.sales import DAY_MS, to_month
 from coopnode.sales.bank import pain
@@ -70,7 +70,7 @@ def request_mandates(
             mailbox.send(
                 MANDATE,
                 {"event": MandateEventKind.REQUEST.value} | fields,
-                thread_id=context.env.random_bytes(THREAD_ID_BYTES),
+                thread_id=mailbox.create_thread_id(MANDATE, member_id),
                 to=[make_party_id(member_id)],
                 seat=int(member_id == context.member_id),  # the treasurer's own mandate needs two parties as well
             )

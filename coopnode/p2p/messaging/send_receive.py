@@ -104,6 +104,11 @@ class MessageBox:
                 first = message
         return MessageThread({author: tuple(messages) for author, messages in by_author.items()}, next_numbers, first)
 
+    def create_thread_id(self, kind: str, recipient_id: bytes) -> bytes:
+        """Return a random ID for a new thread with another member."""
+        subject = self.context.env.random_bytes(messages.THREAD_ID_BYTES)
+        return messages.make_thread_id(kind, self.context.member_id, recipient_id, subject)
+
     def send(
         self,
         kind: str,
@@ -143,6 +148,7 @@ class MessageBox:
             private=private_data,
         )
         MESSAGE_HANDLERS[kind].validate(message, thread.first_message)
+        messages.check_thread_id(message)
         self._store_message(message, private_data, context.env.now_ms())
         self._enqueue(message)
         # Handle it first, so that what a reply commits to, such as stock, is recorded before other threads are
@@ -268,6 +274,7 @@ class MessageBox:
                 RejectionReason.NOT_A_PARTY, "this thread was started by a different message"
             )  # the thread's starter is the buyer
         handler.validate(message, first)
+        messages.check_thread_id(message)
         handler.admit(self, message)
         if existing_id is not None and not is_own:
             # The author was restored from backup and is reusing sequence numbers: resend the whole thread.

@@ -5,7 +5,6 @@ A member has one response per RFQ. Later messages in the same thread replace it.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any
@@ -13,7 +12,7 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_SET_ITEMS, MAX_SKU_BYTES, MAX_TEXT_BYTES
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES
+from coopnode.protocol.messaging.messages import make_thread_id
 
 RFQ_RESPONSE_KIND = "rfq_response"
 """The direct message kind."""
@@ -41,8 +40,7 @@ _OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
 
 def derive_response_thread_id(requester_id: bytes, responder_id: bytes, rfq_key: str) -> bytes:
     """Return the ID of the message thread in which one member answers another's request for quotation."""
-    preimage = b"coopnode/rfq-response/v1\0" + requester_id + responder_id + rfq_key.encode()
-    return hashlib.sha256(preimage).digest()[:THREAD_ID_BYTES]
+    return make_thread_id(RFQ_RESPONSE_KIND, responder_id, requester_id, rfq_key.encode())
 
 
 def validate_response(body: Mapping[str, Any], thread_id: bytes, *, requester_id: bytes, responder_id: bytes) -> None:

@@ -23,6 +23,7 @@ from coopnode.protocol.limits import MAX_DIRECT_MESSAGE_BYTES, MAX_MESSAGES_PER_
 
 MESSAGE_DOMAIN = "direct_message"
 THREAD_ID_BYTES = 16
+_SUBJECT_BYTES = 8
 SALT_BYTES = 16
 PARTY_ID_BYTES = MEMBER_ID_BYTES + 1
 """A party ID is a member ID plus one byte, the seat: 0 for the member, higher for guests hosted by its node."""
@@ -98,6 +99,40 @@ class DirectMessage:
     def get_read_count(self, party_id: bytes) -> int:
         """Return how many messages from another participant of the thread the author had read."""
         return self.read_counts[self.recipients.index(party_id)]
+
+
+def make_thread_id(kind: str, starter_id: bytes, responder_id: bytes, subject: bytes) -> bytes:
+    """Return the ID of a thread that only the member `starter_id` can start, with messages of one kind and recipient.
+
+    `subject` tells such threads apart. It is random, or derived from what the thread is about. See messaging.md §1.1.
+    """
+    return _bind_thread_id(hash_thread_subject(subject), kind, starter_id, responder_id)
+
+
+def hash_thread_subject(subject: bytes) -> bytes:
+    """Return the second half of the IDs of all threads with this subject."""
+    return hashlib.sha256(subject).digest()[:_SUBJECT_BYTES]
+
+
+def check_thread_id(message: DirectMessage) -> None:
+    """Raise ProtocolError (not_a_party) unless a message's thread ID was made for its kind and its two members.
+
+    Otherwise anyone who knows or can predict an ID could start the thread first and so lock out its real parties.
+    """
+    subject, members = (
+        message.thread_id[-_SUBJECT_BYTES:],
+        (message.member_id, get_party_member_id(message.recipients[0])),
+    )
+    directions = (members, members[::-1]) if message.read_counts[0] else (members,)
+    if len(message.recipients) != 1 or all(
+        message.thread_id != _bind_thread_id(subject, message.kind, *direction) for direction in directions
+    ):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the thread belongs to other members or to another kind")
+
+
+def _bind_thread_id(subject_hash: bytes, kind: str, starter_id: bytes, responder_id: bytes) -> bytes:
+    preimage = b"coopnode/thread/v1\0" + subject_hash + starter_id + responder_id + kind.encode()
+    return hashlib.sha256(preimage).digest()[: THREAD_ID_BYTES - _SUBJECT_BYTES] + subject_hash
 
 
 def sign_direct_message(

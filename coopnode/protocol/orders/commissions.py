@@ -6,7 +6,6 @@ author's own goods, so licenses cannot chain or form cycles. See protocol/spec/c
 
 from __future__ import annotations
 
-import hashlib
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -18,7 +17,7 @@ from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES
+from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, hash_thread_subject, make_thread_id
 from coopnode.protocol.orders.models import OrderState
 
 LICENSE = "license"
@@ -88,9 +87,9 @@ def check_license_denial(body: LicenseRule) -> None:
     validation.check_fields(dict(body), {"reason": _TEXT}, allow_extra=True)
 
 
-def derive_commission_thread_id(order_id: bytes) -> bytes:
-    """Return the ID of the thread in which the commission for an order is reported."""
-    return hashlib.sha256(b"coopnode/commission/v1\0" + order_id).digest()[:THREAD_ID_BYTES]
+def derive_commission_thread_id(order_id: bytes, seller_id: bytes, curator_id: bytes) -> bytes:
+    """Return the ID of the thread in which a seller reports the commission for an order to a storefront's owner."""
+    return make_thread_id(COMMISSION, seller_id, curator_id, order_id)
 
 
 def check_commission(body: LicenseRule, thread_id: bytes) -> None:
@@ -100,7 +99,7 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
     (wrong_shape, out_of_range).
     """
     validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_statement": validation.boolean}, allow_extra=True)
-    if thread_id != derive_commission_thread_id(body["order"]):
+    if not thread_id.endswith(hash_thread_subject(body["order"])):
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, "a commission must be reported in its order's commission thread"
         )

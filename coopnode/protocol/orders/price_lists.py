@@ -6,26 +6,23 @@ protocol/spec/orders.md, section 11.
 
 from __future__ import annotations
 
-import hashlib
 from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, MEMBERS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_thread_id
 
 PRICE_LIST = "price_list"
 """The kind of direct message."""
 
 
 def compute_thread_id(seller: bytes, customer: bytes, revision: int) -> bytes:
-    """Return the thread of one revision of a price list, given both party IDs.
-
-    A superseded list is deleted with its thread, so a seller must not be able to name the thread of an order.
-    """
-    content = b"coopnode/price-list/v1\0" + seller + customer + revision.to_bytes(8, "big")
-    return hashlib.sha256(content).digest()[:THREAD_ID_BYTES]
+    """Return the thread of one revision of a price list, given both party IDs."""
+    return make_thread_id(
+        PRICE_LIST, get_party_member_id(seller), get_party_member_id(customer), revision.to_bytes(8, "big")
+    )
 
 
 def check_price_list(message: DirectMessage) -> None:

@@ -124,7 +124,8 @@ def derive_referral_sales(thread_id: bytes, order: OrderState, now_ms: int) -> l
         (checkpoint.at_ms, order.currency, commissions.calculate_commission_minor(checkpoint.order))
         for checkpoint in _iter_checkpoints(order, now_ms)
     )
-    return _list_commission_sales(commissions.derive_commission_thread_id(thread_id), curator, seller, amounts)
+    commission_thread_id = commissions.derive_commission_thread_id(thread_id, seller, curator)
+    return _list_commission_sales(commission_thread_id, curator, seller, amounts)
 
 
 def derive_commission_sales(thread_id: bytes, messages: Sequence[DirectMessage]) -> list[RecognizedSale]:

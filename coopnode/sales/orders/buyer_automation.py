@@ -102,7 +102,7 @@ def request_quote(
         raise InvalidInputError(
             "Cannot place this order: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    thread_id = mailbox.context.env.random_bytes(messages.THREAD_ID_BYTES)
+    thread_id = mailbox.create_thread_id(events.ORDER_MESSAGE_KIND, seller)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
     # The VAT ID may affect the quoted tax. All other private data is sent with the order.
     tax_details = {name: value for name, value in private.items() if name == "vat_id" and value}

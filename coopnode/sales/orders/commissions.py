@@ -44,7 +44,7 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
         "due": commission.is_due,
         **({"on_statement": True} if commission.on_statement else {}),
     }
-    commission_thread_id = commissions.derive_commission_thread_id(thread_id)
+    commission_thread_id = commissions.derive_commission_thread_id(thread_id, commission.seller, commission.curator)
     sent = mailbox.load_thread(commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
     if not sent or sent[-1].body != body:
         mailbox.send(COMMISSION, body, thread_id=commission_thread_id, to=[messages.make_party_id(commission.curator)])

@@ -126,7 +126,7 @@ def request_license(tx: Transaction, context: NodeContext, request: RequestLicen
     operations.require_own_storefront(tx, context, key)
     mailbox = MessageBox(tx, context)
     previous = next((row for row in _list_outgoing_requests(tx, context) if row.seller == seller), None)
-    thread_id = context.env.random_bytes(messages.THREAD_ID_BYTES) if previous is None else previous.thread_id
+    thread_id = mailbox.create_thread_id(LICENSE, seller) if previous is None else previous.thread_id
     body = omit_empty({"storefront": key, "text": request.text.strip()})
     try:
         mailbox.send(LICENSE, body, thread_id=thread_id, to=[messages.make_party_id(seller)])

@@ -27,6 +27,11 @@ def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
+def op_direct_message_thread(inputs: VectorInput) -> VectorOutput:
+    messages.check_thread_id(messages.decode_direct_message(unhex(inputs["data"])))
+    return {}
+
+
 def op_direct_message_plaintext(inputs: VectorInput) -> VectorOutput:
     return message_to_json(*messages.decode_plaintext(unhex(inputs["data"])))
 

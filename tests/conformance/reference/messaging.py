@@ -148,6 +148,20 @@ def op_direct_message_decode(inputs: VectorInput) -> VectorOutput:
     }
 
 
+def compute_thread(suffix: bytes, starter: bytes, responder: bytes, kind: str) -> bytes:
+    return sha256(b"coopnode/thread/v1\x00" + suffix + starter[:20] + responder[:20] + kind.encode())[:8] + suffix
+
+
+def op_direct_message_thread(inputs: VectorInput) -> VectorOutput:
+    message = parse_message(unhex(inputs["data"]))
+    require(len(message["to"]) == 1, "not_a_party")
+    thread, author, recipient = message["thread"], message["author"], message["to"][0]
+    if thread != compute_thread(thread[8:], author, recipient, message["kind"]):
+        require(message["read"] != [0], "not_a_party")
+        require(thread == compute_thread(thread[8:], recipient, author, message["kind"]), "not_a_party")
+    return {}
+
+
 def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:
     data = unhex(inputs["data"])
     message = parse_message(data)

@@ -32,7 +32,7 @@ from tests.conformance.reference.encoding import (
     tuple_of,
     unhex,
 )
-from tests.conformance.reference.messaging import parse_message
+from tests.conformance.reference.messaging import compute_thread, parse_message
 
 Order = dict[str, Any]
 MAX_MINOR = 10**15
@@ -830,7 +830,7 @@ def op_price_list(inputs: VectorInput) -> VectorOutput:
     message = parse_message(unhex(inputs["data"]))
     body, author, recipients = message["body"], message["author"], message["to"]
     check_fields(body, {"revision": MS, "discounts": array_of(0, 100, check_price_list_rule)})
-    thread = sha256(b"coopnode/price-list/v1\x00" + author + recipients[0] + body["revision"].to_bytes(8, "big"))[:16]
+    thread = compute_thread(sha256(body["revision"].to_bytes(8, "big"))[:8], author, recipients[0], "price_list")
     require(len(recipients) == 1 and author[20] == recipients[0][20] == 0, "not_a_party")
     require((message["number"], message["read"], message["thread"]) == (0, [0], thread), "not_a_party")
     return {"revision": body["revision"]}

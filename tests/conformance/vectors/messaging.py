@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.messaging.messages import make_thread_id
 from tests.conformance.reference import hpke
 from tests.conformance.vectors.builders import (
     COOP,
@@ -104,6 +105,20 @@ def build_direct_message_vectors() -> list[Vector]:
     add_verify("signed as an envelope", "another context", moved, "bad_signature")
 
     with_private_part = make_message(private=hashlib.sha256(PRIVATE_PART).digest())
+
+    def add_thread(name: str, description: str, expect: str, *owners: bytes, **changes: Any) -> None:
+        thread = make_thread_id("order", owners[0][:20], owners[1][:20], b"subject")
+        data = make_message(thread=thread, **changes).hex()
+        vectors.append(make_vector(f"thread: {name}", description, "direct_message_thread", expect, data=data))
+
+    add_thread("starter", "Anna writes to Bert", "ok", ANNA, BERT)
+    add_thread("responder", "Anna answers Bert", "ok", BERT, ANNA, read=[1])
+    add_thread("responder first", "only Bert can start it", "not_a_party", BERT, ANNA)
+    add_thread("other members", "it belongs to somebody else and Bert", "not_a_party", bytes(21), BERT, read=[1])
+    add_thread("other kind", "it was made for an order", "not_a_party", ANNA, BERT, kind="license")
+    add_thread(
+        "two recipients", "a thread has two members", "not_a_party", ANNA, BERT, to=[BERT, b"\xff" * 21], read=[0, 0]
+    )
 
     def add_content(name: str, description: str, value: Any, expect: str = "ok") -> None:
         vectors.append(make_vector(name, description, "direct_message_plaintext", expect, data=encode(value).hex()))

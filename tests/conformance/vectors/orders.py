@@ -5,10 +5,10 @@ Many vectors start with the same messages, so each message is stored once, named
 
 from __future__ import annotations
 
-import hashlib
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.models import compute_quote_total
 from tests.conformance.vectors import builders
 from tests.conformance.vectors.builders import NOW_MS, Vector, get_object_id, make_vector
@@ -385,8 +385,7 @@ def build_price_list_vectors() -> list[Vector]:
     contract = {"name": "Contract", "unit_price_minor": 900, "currency": "EUR", "skus": ["PAN"]}
 
     def make(name: str, description: str, expect: str = "ok", rules: Any = (contract,), **changes: Any) -> Vector:
-        parties = ANNA + changes.get("to", [BERT])[0]
-        thread = hashlib.sha256(b"coopnode/price-list/v1\0" + parties + NOW_MS.to_bytes(8, "big")).digest()[:16]
+        thread = make_thread_id("price_list", ANNA[:20], BERT[:20], NOW_MS.to_bytes(8, "big"))
         fields = {"kind": "price_list", "thread": thread, "body": {"revision": NOW_MS, "discounts": list(rules)}}
         return make_vector(name, description, "price_list", expect, data=make_message(**fields | changes).hex())
 

@@ -98,6 +98,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/messaging/messages.py",
+        (
+            "    if len(message.recipients) != 1 or all(",
+            "    if len(message.recipients) != 1 and all(",
+            "unit/sales/storefronts/test_storefronts.py::test_third_member_cannot_block_a_commission_report",
+        ),
+    ),
+    *_in_file(
         "coopnode/core/trading_names.py",
         (
             "            if self.find_holder(name, member_id) is None and (cleaned := clean_name(name)):",

@@ -11,10 +11,10 @@ import pytest
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.goal_rooms import guest_links, guests, handlers
+from coopnode.goal_rooms import guest_links, guests
 from coopnode.goal_rooms.rpc_schemas import EraseRoomGuest
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
+from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
@@ -88,7 +88,8 @@ def test_late_entries_do_not_bring_an_erased_room_back(rooms: RoomEnvironment) -
 def test_only_the_host_of_a_guest_buyer_can_erase_a_room(rooms: RoomEnvironment) -> None:
     def request_erasure(tx: Transaction, context: NodeContext, room: str) -> tuple[None, PostCommit]:
         mailbox, body = MessageBox(tx, context), {"room": bytes.fromhex(room), "erase": True}
-        mailbox.send("room", body, thread_id=bytes.fromhex(room), to=[make_party_id(rooms.net["heat"].member_id)])
+        heat = rooms.net["heat"].member_id
+        mailbox.send("room", body, thread_id=mailbox.create_thread_id("room", heat), to=[make_party_id(heat)])
         return None, mailbox.post_commit
 
     for room in (open_guest_room(rooms)["room"], rooms.open_room("solar", "heat")):
@@ -123,22 +124,3 @@ def test_erased_room_still_counts_toward_the_hourly_quota(rooms: RoomEnvironment
     rooms.post.execute("bakery", rpc(EraseRoomGuest), room=open_guest_room(rooms)["room"], guest=TYPED[0])
     counts = [rooms.net[name].context.database.read(lambda tx: tx.goal_rooms.count_guest_rooms(0)) for name in NAMES]
     assert counts == [1, 0, 0]
-
-
-def test_erased_room_cannot_be_used_to_delete_the_thread_of_another(rooms: RoomEnvironment) -> None:
-    erased, room = open_guest_room(rooms), rooms.open_room("bakery", "solar", "heat")
-    rooms.post.execute("bakery", guests.erase_by_token, token=erased["access_token"])
-    bakery, heat = rooms.net["bakery"].member_id, rooms.net["heat"].member_id
-
-    def intrude(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
-        mailbox, body = MessageBox(tx, context), {"room": bytes.fromhex(erased["room"]), "erase": True}
-        thread_id = handlers.derive_thread_id(bytes.fromhex(room), bakery, heat, context.env.now_ms())
-        mailbox.send("room", body, thread_id=thread_id, to=[make_party_id(heat)])
-        return None, mailbox.post_commit
-
-    with pytest.MonkeyPatch.context() as patch:  # so that the message does not claim to start the thread
-        patch.setattr(DirectMessage, "starts_thread", property(lambda m: m.number == 0 and "erase" not in m.body))
-        rooms.post.execute("solar", intrude)
-    rooms.net.offline.add("solar")
-    rooms.perform("bakery", room, "comment", {"text": "Still there?"})
-    assert rooms.get_entry_ids("heat", room) == rooms.get_entry_ids("bakery", room)

@@ -12,7 +12,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.treasury import audits
 from coopnode.protocol.treasury.sales import DAY_MS
 from coopnode.sales.orders import buyer_automation, treasury_reporting
@@ -185,7 +185,9 @@ def test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute(transpor
     with pytest.raises(InvalidInputError, match="no dispute"):
         request_proof(transport)
 
-    def count_responses(thread_id: bytes) -> int:
+    def count_responses(subject: bytes) -> int:
+        thread_id = make_thread_id(audits.AUDIT, net["cara"].member_id, net["anna"].member_id, subject)
+
         def ask(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
             mailbox, anna = MessageBox(tx, context), net["anna"].member_id
             body = {"month": 202701, "currency": "EUR", "seller": anna, "buyer": net["bert"].member_id, "threads": []}

@@ -127,13 +127,18 @@ def test_license_messages_are_validated(check: Any, good: Any, bad: Any, reason:
 
 
 def test_commission_notice_must_use_its_order_thread() -> None:
-    commissions.check_commission(COMMISSION_NOTICE, commissions.derive_commission_thread_id(ORDER_ID))
+    commissions.check_commission(
+        COMMISSION_NOTICE, commissions.derive_commission_thread_id(ORDER_ID, bytes(20), bytes(20))
+    )
     with raises_rejection(RejectionReason.OUT_OF_RANGE):
-        commissions.check_commission(COMMISSION_NOTICE, commissions.derive_commission_thread_id(b"p" * 16))
+        commissions.check_commission(
+            COMMISSION_NOTICE, commissions.derive_commission_thread_id(b"p" * 16, bytes(20), bytes(20))
+        )
     for name in COMMISSION_NOTICE:
         with raises_rejection(RejectionReason.WRONG_SHAPE):
             commissions.check_commission(
-                {**COMMISSION_NOTICE, name: 0.5}, commissions.derive_commission_thread_id(ORDER_ID)
+                {**COMMISSION_NOTICE, name: 0.5},
+                commissions.derive_commission_thread_id(ORDER_ID, bytes(20), bytes(20)),
             )
 
 

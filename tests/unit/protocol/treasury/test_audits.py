@@ -68,7 +68,7 @@ def test_one_members_messages_prove_nothing(harness: OrderHarness) -> None:
 
 def test_commission_reports_prove_the_sellers_debt(harness: OrderHarness) -> None:
     body = {"order": bytes(16), "number": "1", "storefront": "s", "currency": "EUR", "amount_minor": 90, "due": True}
-    thread_id = commissions.derive_commission_thread_id(bytes(16))
+    thread_id = commissions.derive_commission_thread_id(bytes(16), bytes(20), bytes(20))
     report = replace(harness.messages[0], kind="commission", thread_id=thread_id, body=body | {"on_statement": True})
     evidence = present(SELLER_ID, [report, replace(report, number=1, body={})])
     assert audits.prove_trade(TRADE, evidence, lambda _: 0, START_MS)[1].billed_purchases == BilledAmounts(90, 0)

@@ -18,7 +18,7 @@ from coopnode.node.notifications import orders
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.orders import commissions, events
+from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.rpc_schemas import (
@@ -46,6 +46,7 @@ from coopnode.sales.storefronts.rpc_schemas import (
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.rpc import rpc
+from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.sales.order_environment import FLOUR
 from tests.unit.sales.storefronts import storefront_environment
 from tests.unit.sales.storefronts.storefront_environment import SECTION_NAME, STOREFRONT_KEY, StorefrontEnvironment
@@ -413,6 +414,20 @@ def test_commission_message_must_use_the_derived_thread_id(storefront_env: Store
     assert get_commissions(storefront_env) == [("anna", 94, 0)]
 
 
+def test_third_member_cannot_block_a_commission_report(storefront_env: StorefrontEnvironment) -> None:
+    """Cleo, the buyer, knows the order ID and tries to start the thread of Anna's reports to Bert before Anna does."""
+    net = storefront_env.net
+    storefront_env.grant_license()
+    order = bytes.fromhex(storefront_env.place_order("cleo", price_limit=None))
+    thread_id = commissions.derive_commission_thread_id(order, net["anna"].member_id, net["bert"].member_id)
+    body = {"storefront": STOREFRONT_KEY}
+    message = make_message(net["cleo"], net["bert"], thread_id, body, kind="license")
+    envelope = make_envelope(message, net["cleo"], net["bert"])
+    context = net["bert"].context
+    ((result, _detail),) = context.write(lambda tx: MessageBox(tx, context).receive([envelope]))
+    assert result == RejectionReason.NOT_A_PARTY.value
+
+
 def test_commission_debt_is_attributed_to_the_sender(storefront_env: StorefrontEnvironment) -> None:
     """Cleo reports a commission on anna's order, so the debt is cleo's."""
     storefront_env.grant_license()
@@ -423,28 +438,13 @@ def test_commission_debt_is_attributed_to_the_sender(storefront_env: StorefrontE
         "cleo",
         COMMISSION,
         "bert",
-        commissions.derive_commission_thread_id(order),
+        commissions.derive_commission_thread_id(
+            order, *(storefront_env.net[name].member_id for name in ("cleo", "bert"))
+        ),
         order=order,
         **fields,
     )
     assert get_commissions(storefront_env) == [("cleo", 0, 9_999)]
-
-
-def test_unrelated_message_in_commission_thread_is_ignored(storefront_env: StorefrontEnvironment) -> None:
-    storefront_env.grant_license()
-    order = storefront_env.place_order("cleo")
-    commission_thread_id = commissions.derive_commission_thread_id(bytes.fromhex(order))
-    send_raw_message(
-        storefront_env,
-        "anna",
-        events.ORDER_MESSAGE_KIND,
-        "bert",
-        commission_thread_id,
-        event="comment",
-        text="By the way",
-    )
-    storefront_env.fulfill_order(order)
-    assert get_commissions(storefront_env) == [("anna", 0, 94)]
 
 
 def test_offline_storefront_receives_commissions_later(storefront_env: StorefrontEnvironment) -> None:

@@ -74,7 +74,7 @@ def encrypted_envelope(author: NodeContext, to: NodeContext) -> bytes:
         ASK,
         author=messages.make_party_id(author.member_id),
         epoch=0,
-        thread_id=bytes(messages.THREAD_ID_BYTES),
+        thread_id=messages.make_thread_id("order", author.member_id, to.member_id, b""),
         number=0,
         read_counts={messages.make_party_id(to.member_id): 0},
         sent_at_ms=0,
