@@ -43,6 +43,8 @@ class CommandError(click.ClickException):
     def show(self, file: IO[Any] | None = None) -> None:
         """Print the error to standard error."""
         if self.as_json:
+            if self.code == "aborted":  # An unanswered prompt has left its line open.
+                click.echo(file=file, err=True)
             click.echo(json.dumps({"error": {"code": self.code, "message": self.message}}), file, err=True)
         else:
             super().show(file)

@@ -215,9 +215,14 @@ def revoke_brand_license(
 # Helpers
 
 
-def _require_steward(tx: Transaction, context: NodeContext) -> None:
+def is_steward(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether this member may manage the co-op's brands now."""
     terms = offices.get_terms(tx, context.require_membership(), STEWARD)
-    if not offices.is_office_holder(terms, context.member_id, context.env.now_ms()):
+    return offices.is_office_holder(terms, context.member_id, context.env.now_ms())
+
+
+def _require_steward(tx: Transaction, context: NodeContext) -> None:
+    if not is_steward(tx, context):
         raise NodeError(
             "Only a steward can manage the co-op's brands. To elect one: `coopnode vote propose --elect steward`."
         )

@@ -119,7 +119,7 @@ def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> P
 
 def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> tuple[PublishResult, PostCommit]:
     """Publish the member's profile. Raises InvalidInputError."""
-    context.check_name(tx, request.profile.name)
+    context.check_name(tx, request.profile.name or "")
     record = msgspec.to_builtins(request.profile)
     if request.profile.opening_hours is not None:
         record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)

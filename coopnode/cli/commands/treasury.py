@@ -243,17 +243,21 @@ def mark_statement_paid(state: CliContext, member: str, period: str, *, currency
 @click.argument("buyer")
 @click.argument("period", required=False, default="")
 @click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
+@json_option
 @with_examples(
     "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
     "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12"
 )
 @pass_state
-def request_proof(state: CliContext, seller: str, buyer: str, period: str, *, currency: str) -> None:
+def request_proof(state: CliContext, seller: str, buyer: str, period: str, *, currency: str, as_json: bool) -> None:
     """Ask for the signed orders behind a dispute (treasurer only).
 
     SELLER and BUYER are member IDs. PERIOD defaults to the last completed month.
     """
-    state.execute(RequestProof(seller=seller, buyer=buyer, period=period, currency=currency))
+    result = state.execute(RequestProof(seller=seller, buyer=buyer, period=period, currency=currency))
+    if as_json:
+        output.print_json(result)
+        return
     output.print_line("Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.")
 
 

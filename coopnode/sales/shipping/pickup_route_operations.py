@@ -71,6 +71,7 @@ def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPicku
             per_km_minor=record.get("per_km_minor", 0),
             within_m=record.get("within_m"),
             max_weight_g=record.get("max_weight_g"),
+            tax_bp=record.get("tax_bp"),
         )
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record

@@ -73,6 +73,7 @@ class PickupRouteTermsView(Struct):
     per_km_minor: int
     within_m: int | None
     max_weight_g: int | None
+    tax_bp: int | None
 
 
 class PickupRouteList(PublishResult):

@@ -393,6 +393,10 @@ def get_flash_message(key: str) -> str:
         "credentials_changed": _("Saved. You have been logged out everywhere else."),
         "user_changed": _("Saved. The change applies at once."),
         "ended": _("That browser has been logged out."),
+        "key_rotated": _(
+            "The signing key has been replaced. Create a new backup, because older ones contain the old key."
+        ),
+        "key_file_changed": _("Saved. Existing backups are not affected."),
         "feed_started": _("Import started. Reload this page to see the result."),
         "reorder_rule_saved": _("Saved. This page will show when stock runs low."),
         "order_updated": _("Done. The other party will be notified."),

@@ -21,6 +21,7 @@ from coopnode.sales.bank.rpc_schemas import (
     PAGE_SIZE,
     UNBALANCED_STATEMENT,
     AssignBankTransaction,
+    ExportTransfers,
     IgnoreBankTransaction,
     ImportBankStatements,
     ListBankTransactions,
@@ -30,6 +31,7 @@ from coopnode.sales.bank.rpc_schemas import (
 )
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.goal_room_forms import download_response
 
 PATH = "/admin/bank"
 _MAX_FORM_BYTES = 2 * MAX_FILE_BYTES
@@ -104,6 +106,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, {"error_message": translate_message(error)})
         return see_other(PATH, done=f"bank_{request.match_info['decision']}")
 
+    async def download_transfers(request: web.Request, _: Form) -> web.StreamResponse:
+        """Download a SEPA credit transfer file for all unpaid purchases."""
+        try:
+            transfers = await admin.node.execute(ExportTransfers([]))
+        except NodeError as error:
+            return await render(request, {"error_message": translate_message(error)})
+        return download_response(transfers.xml, "transfers.xml", "application/xml")
+
+    yield admin.form_route(f"{PATH}/transfers", download_transfers, Permission.PAYMENTS_WRITE)
     yield admin.page_route(PATH, show_transactions, Permission.PAYMENTS_READ)
     yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
     yield admin.form_route(PATH + "/{decision:assign|ignore|reopen}", decide, Permission.PAYMENTS_WRITE)

@@ -13,7 +13,7 @@ from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
 from coopnode.inventory.feeds.models import FeedKind, MissingProductPolicy
-from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedLog, ListFeeds, PauseFeed, RemoveFeed
+from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedLog, GetFeedWebhook, ListFeeds, PauseFeed, RemoveFeed
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -64,7 +64,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
         feed = await node.execute(GetFeedLog(request.match_info["name"], RUNS_SHOWN))
-        values = {"feed": feed, "preview": preview}
+        values = {"feed": feed, "preview": preview, "webhook": await node.execute(GetFeedWebhook(feed.name))}
         return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
     async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:

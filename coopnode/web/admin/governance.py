@@ -27,6 +27,7 @@ from coopnode.governance.rpc_schemas import (
     BallotStatus,
     CastBallot,
     CommentOnProposal,
+    ConcludeProposal,
     CreateProposal,
     ExportSecretPoll,
     GetProposal,
@@ -104,6 +105,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.node.execute(CommentOnProposal(request.match_info["id"], text))
         return _redirect_to_proposal(request.match_info["id"], "commented")
 
+    async def publish_outcome(request: web.Request, form: Form) -> web.StreamResponse:
+        """Publish the proposer's summary of what became of a decision."""
+        await admin.node.execute(
+            ConcludeProposal(request.match_info["id"], form.get("text", "").strip().replace("\r\n", "\n"))
+        )
+        return _redirect_to_proposal(request.match_info["id"], "commented")
+
     async def call_to_reconvene(request: web.Request, _: Form) -> web.StreamResponse:
         """Call on the members to continue without unresponsive tellers."""
         await admin.node.execute(CallToReconvene())
@@ -178,6 +186,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal, Permission.GOVERNANCE_VOTE)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, Permission.GOVERNANCE_VOTE)
     yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, Permission.GOVERNANCE_READ)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/outcome", publish_outcome, Permission.GOVERNANCE_VOTE)
     yield admin.form_route("/admin/reconvene", call_to_reconvene, Permission.GOVERNANCE_VOTE)
     yield admin.page_route("/admin/propose", show_proposal_form, Permission.GOVERNANCE_VOTE)
     yield admin.form_route("/admin/propose", submit_proposal, Permission.GOVERNANCE_VOTE)

@@ -47,6 +47,17 @@ def test_every_option_has_help_text(words: tuple[str, ...]) -> None:
     assert all(param.help for param in options)
 
 
+def test_every_command_has_the_json_option() -> None:
+    without_json = {
+        " ".join(words)
+        for words, command in COMMANDS.items()
+        if not isinstance(command, click.Group) and all(param.name != "as_json" for param in command.params)
+    }
+    servers, documents = {"run", "demo", "worker"}, {"help", "room export", "treasury export"}
+    installers = {"https enable", "https disable", "service install", "service remove"}
+    assert without_json <= servers | documents | installers
+
+
 def test_examples_use_existing_commands() -> None:
     for words, command in COMMANDS.items():
         for line in (command.help or "").partition("Example:\n")[2].splitlines():

@@ -51,3 +51,8 @@ def test_system_error_has_a_code(node: NodeCli, monkeypatch: pytest.MonkeyPatch,
 
 def test_json_after_double_dash_is_an_argument(node: NodeCli) -> None:
     assert node.run_failing("order", "show", "--", "--json").startswith("Error: ")
+
+
+def test_error_after_an_unanswered_prompt_has_its_own_line(node: NodeCli) -> None:
+    result = node.invoke("key", "recovery-sheet", "sheet.html", "--json")
+    assert json.loads(result.stderr.splitlines()[-1])["error"]["code"] == "aborted"

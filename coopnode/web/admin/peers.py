@@ -1,0 +1,49 @@
+"""Admin page for peer connections and undelivered messages, and for resuming publication when it is on hold."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog import publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.node.rpc_schemas import ForcePublish, TakeOverPublishing
+from coopnode.sales.orders.rpc_schemas import ListOutbox
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.monitoring import peer_status
+
+PATH = "/admin/peers"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the connections page."""
+    node = admin.node
+
+    async def show_peers(request: web.Request) -> web.StreamResponse:
+        """List the open connections and the undelivered messages."""
+        peers, outbox = await peer_status.list_peers(node), await node.execute(ListOutbox())
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            publication = publication_status.get_publication_status(tx, node.context)
+            return {"peers": peers.peers, "outbox": outbox, "publication": publication}
+
+        return await admin.render_page(request, "admin/peers.html", build)
+
+    async def force_publish(_request: web.Request, _: Form) -> web.StreamResponse:
+        """Publish pending changes without waiting for peers."""
+        await node.execute(ForcePublish())
+        return see_other(PATH)
+
+    async def take_over_publishing(_request: web.Request, _: Form) -> web.StreamResponse:
+        """Resume publishing here after two nodes used the member's keys."""
+        await node.execute(TakeOverPublishing())
+        return see_other(PATH)
+
+    yield admin.page_route(PATH, show_peers, Permission.SETTINGS_READ)
+    yield admin.form_route(f"{PATH}/publish", force_publish, Permission.SECURITY_WRITE)
+    yield admin.form_route(f"{PATH}/take-over", take_over_publishing, Permission.SECURITY_WRITE)

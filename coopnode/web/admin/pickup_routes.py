@@ -1,0 +1,96 @@
+"""Admin page for pickup routes, on which the member collects a buyer's orders from several sellers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.common import money, regions
+from coopnode.common.errors import InvalidInputError
+from coopnode.sales.shipping.rpc_schemas import (
+    ListPickupRoutes,
+    PickupRouteTermsView,
+    RemovePickupRoute,
+    SetPickupRoute,
+)
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.middleware.redirects import see_other
+
+PATH = "/admin/pickup-routes"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for managing pickup routes."""
+
+    async def show_pickup_routes(request: web.Request) -> web.StreamResponse:
+        """List the pickup routes, with a form to add one or to edit the one given by `name`."""
+        return await render(request, None, FormErrors())
+
+    async def render(request: web.Request, form: Form | None, errors: FormErrors) -> web.StreamResponse:
+        routes = (await admin.node.execute(ListPickupRoutes())).pickup_routes
+        if form is None:
+            edited = next((route for route in routes if route.name == request.query.get("name")), None)
+            form = {"currency": admin.node.context.config.currency} if edited is None else _to_form_values(edited)
+        values = {"routes": routes, "form": form, "errors": errors}
+        return await admin.render_page(
+            request, "admin/pickup_routes.html", lambda *_: values, status=400 if errors else 200
+        )
+
+    async def save_pickup_route(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create or replace a pickup route."""
+        errors = FormErrors()
+        with errors.catch():
+            command = _parse_form(form, errors)
+            if not errors:
+                await admin.node.execute(command)
+        return await render(request, form, errors) if errors else see_other(PATH, done="saved")
+
+    async def remove_pickup_route(_: web.Request, form: Form) -> web.StreamResponse:
+        """Delete a pickup route."""
+        await admin.node.execute(RemovePickupRoute(form.get("name", "")))
+        return see_other(PATH, done="gone")
+
+    yield admin.page_route(PATH, show_pickup_routes, Permission.SETTINGS_READ)
+    yield admin.form_route(PATH, save_pickup_route, Permission.SETTINGS_WRITE)
+    yield admin.form_route(f"{PATH}/remove", remove_pickup_route, Permission.SETTINGS_WRITE)
+
+
+def _to_form_values(route: PickupRouteTermsView) -> Form:
+    fees = {"fee": route.fee_minor, "per_stop": route.per_stop_minor, "per_km": route.per_km_minor}
+    limits = {"within_km": route.within_m, "max_kg": route.max_weight_g}
+    return {
+        "name": route.name,
+        "currency": route.currency,
+        "tax": "" if route.tax_bp is None else money.format_milli(route.tax_bp * 10),
+        **{name: money.format_amount(minor, route.currency) for name, minor in fees.items()},
+        **{name: money.format_milli(milli) for name, milli in limits.items() if milli is not None},
+    }
+
+
+def _parse_form(form: Form, errors: FormErrors) -> SetPickupRoute:
+    """Parse the form, recording problems with numbers in *errors*. Raises InvalidInputError for the currency."""
+    currency = regions.parse_currency(form.get("currency", ""))
+    parse_fee, parse_limit = partial(money.parse_price, currency=currency), partial(money.parse_quantity, decimal=".,")
+
+    def read(name: str, parse: Callable[[str], int]) -> int | None:
+        with errors.catch(name):
+            if text := form.get(name, "").strip():
+                return parse(text)
+            if name == "fee":
+                raise InvalidInputError("Enter the shipping rate, or 0 for free shipping.")
+        return None
+
+    return SetPickupRoute(
+        name=form.get("name", ""),
+        currency=currency,
+        fee_minor=read("fee", parse_fee) or 0,
+        per_stop_minor=read("per_stop", parse_fee) or 0,
+        per_km_minor=read("per_km", parse_fee) or 0,
+        within_m=read("within_km", parse_limit),
+        max_weight_g=read("max_kg", parse_limit),
+        tax_bp=read("tax", lambda text: round(money.parse_tax_rate(text))),
+    )

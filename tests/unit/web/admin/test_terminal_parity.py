@@ -1,0 +1,111 @@
+"""Everything that a member can do in the terminal, apart from installing and repairing, can be done in the browser."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+import coopnode
+from coopnode.core import keystore
+from coopnode.protocol.governance.state import LEFT
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.harness import LocalCoop, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+PACKAGE = Path(coopnode.__file__).parent
+PAGE_PACKAGES = ("web/admin", "web/rendering", "web/setup", "web/shop")
+NOT_CALLED_BY_PAGES = {
+    "BuyItems": "The cart and checkout pages place orders.",
+    "ExportOrderDocument": "Order pages download the same documents through `web.shop.invoices`.",
+    "ExportVoteCalendar": "The private calendar link on /admin/rooms has the same dates.",
+    "GetCoop": "/members, /policy and /admin/membership show the same data.",
+    "GetMinutes": "/minutes reads the same summaries.",
+    "GetPolicyParameter": "/policy/NAME reads the same history.",
+    "GetProfile": "/admin/profile reads the catalog.",
+    "GetRoomShoppingList": "The goal room page builds the list from the room that it has loaded.",
+    "GetShoppingList": "/admin/shopping-lists gets every list at once.",
+    "GetSpendingCover": "The proposal page computes the cover itself.",
+    "GetTellers": "/members shows the tellers and offices.",
+    "ListPolicy": "/policy reads the co-op state.",
+    "ListPredecessorFiles": "The successor page lists the files itself.",
+    "ListProposals": "/votes reads the same view.",
+    "ListRfqs": "/admin/rfqs reads the catalog.",
+    "RecoverKeys": "Repair: it works only while the node is stopped.",
+    "SetProductPreference": "The shopping list page saves the preferences of a whole list at once.",
+    "SnapshotDatabase": "One step of `coopnode backup`. The node itself creates the backups of the settings page.",
+}
+
+
+def read_words(*directories: str) -> set[str]:
+    paths = [path for directory in directories for path in (PACKAGE / directory).rglob("*.py")]
+    return {word for path in paths for word in re.findall(r"\w+", path.read_text())}
+
+
+def test_every_operation_of_the_cli_is_used_by_a_page() -> None:
+    schemas = "".join(path.read_text() for path in PACKAGE.rglob("*rpc_schemas.py"))
+    operations = set(re.findall(r'class (\w+)\([^:]*?tag="', schemas))
+    assert len(operations) > 200
+    assert (operations & read_words("cli")) - read_words(*PAGE_PACKAGES) == NOT_CALLED_BY_PAGES.keys()
+
+
+@pytest.fixture
+async def admin(tmp_path: Path) -> AsyncIterator[AdminSession]:
+    coop = LocalCoop(tmp_path)
+    anna, _bert = coop.create("Anna", "Bert")
+    async with running_node(anna) as node:
+        yield await log_in_admin(node)
+    coop.close()
+
+
+async def test_pickup_route_is_saved_edited_and_removed(admin: AdminSession) -> None:
+    path, form = "/admin/pickup-routes", {"name": "Bike", "currency": "EUR", "fee": "2", "per_km": "0.50", "tax": "19"}
+    await admin.post_form("/admin/profile", name="Anna", place="47.05, 8.3")
+    rejected = await admin.post_form(path, **form, max_kg="lots")
+    assert (rejected.status, 'id="max_kg-error"' in rejected.text, 'value="0.50"' in rejected.text) == (400, True, True)
+    assert (await admin.post_form(path, **form, max_kg="80")).status == 303
+    assert {"Bike", "2.00", "0.50", "19", "80"} <= set(
+        parse_page(await admin.get(f"{path}?name=Bike")).attribute_values("input", "value")
+    )
+    await admin.post_form(f"{path}/remove", name="Bike")
+    assert "Bike" not in (await admin.get(path)).text
+
+
+async def test_steward_manages_a_brand(admin: AdminSession) -> None:
+    context = admin.node.node.context
+    assert "Only a steward" in (await admin.post_form("/admin/brands/save", name="Valley")).text
+    context.require_membership().roster.offices["steward"] = ((context.member_id, 2**50),)  # type: ignore[index]
+    assert "could be mistaken" in (await admin.post_form("/admin/brands/save", name="BERT")).text
+    await admin.post_form("/admin/brands/save", name="Valley", description="Baked here")
+    await admin.post_form("/admin/brands/grant", brand="valley", member="Bert", skus="rye\r\nspelt", until="2999-01-01")
+    assert "rye, spelt" in (await admin.get("/admin/brands?brand=valley")).text
+    await admin.post_form("/admin/brands/revoke", brand="valley", member="Bert")
+    assert "rye, spelt" not in (await admin.get("/admin/brands")).text
+    await admin.post_form("/admin/brands/remove", brand="valley")
+    assert "no brands yet" in (await admin.get("/admin/brands")).text
+
+
+async def test_keys_are_encrypted_and_rotated(admin: AdminSession) -> None:
+    context = admin.node.node.context
+    old_key, passphrases = context.keys.identity.current.key, {"new_passphrase": "secret", "repeated": "secret"}
+    assert (await admin.post_form("/admin/keys/passphrase", new_passphrase="a", repeated="b")).status == 400
+    assert (await admin.post_form("/admin/keys/recovery-sheet", sheet_key="nonsense")).status == 400
+    assert (await admin.post_form("/admin/keys/passphrase", **passphrases)).status == 303
+    assert keystore.is_encrypted(context.data_dir.keys)
+    assert (await admin.post_form("/admin/keys/rotate", passphrase="wrong")).status == 400
+    assert context.keys.identity.current.key == old_key
+    assert (await admin.post_form("/admin/keys/rotate", passphrase="secret")).status == 303
+    assert keystore.load_keys(context.data_dir.keys, "secret").identity.current.key != old_key
+
+
+async def test_leaving_needs_the_name_of_the_coop(admin: AdminSession) -> None:
+    assert (await admin.post_form("/admin/membership/leave", confirmation="yes")).status == 400
+    assert (await admin.post_form("/admin/membership/attest", member="Bert", duration="1y")).status == 400
+    assert (await admin.post_form("/admin/membership/leave", confirmation="north")).status == 303
+    context = admin.node.node.context
+    pending = context.database.read(lambda tx: tx.gossip_items.list_by_topic(b"leave"))
+    assert pending or context.require_membership().roster.members[context.member_id].status == LEFT
+    for path in ("/admin/membership", "/admin/peers"):
+        assert (await admin.get(path)).status == 200
