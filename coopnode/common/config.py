@@ -61,7 +61,7 @@ class NodeConfig:
         "A member",
         SettingSection.GENERAL,
         Message("Site name"),
-        Message("Public name of the business."),
+        Message("Trading name of the business. It must not be confusable with another member's."),
         editor=SettingEditor.TENANT,
     )
     currency: str = define_setting(

@@ -89,7 +89,7 @@ class TradingNames:
                 name=clean_name(name),
                 holder=self.get_name(holder_id),
                 code=NAME_TAKEN,
-            )
+            ).for_field("name")
 
     def list_conflicts(self, member_id: bytes) -> Iterator[NameConflict]:
         """Yield the names of other members that are hidden because they imitate this member."""

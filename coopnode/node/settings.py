@@ -82,6 +82,8 @@ class SettingsService:
         if not changes:
             return
         config = self._apply_overrides(validate_changes(context.data_dir.config, changes))
+        if "name" in changes:
+            context.database.read(context.check_name, config.name)
         if "smtp_server" in changes:
             _check_smtp_server(config, has_new_password="smtp_password" in values)
         _check_access(context.config, config, changes)

@@ -10,6 +10,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.errors import InvalidInputError
+from coopnode.governance.members.rpc_schemas import CheckName
 from coopnode.node.rpc_schemas import ReloadSettings
 
 if TYPE_CHECKING:
@@ -87,6 +88,8 @@ def set_settings(state: CliContext, pairs: tuple[str, ...], *, as_json: bool) ->
         setting_changes.validate_changes(state.data_dir.config, changes)
     except InvalidInputError as error:
         raise InvalidInputError("Cannot set '{name}': {reason}", name=error.field, reason=error) from error
+    if "name" in changes and state.data_dir.exists():
+        state.execute(CheckName(str(changes["name"])))
     if not state.data_dir.path.exists():
         state.data_dir.create()
     update_settings(state.data_dir.config, changes)

@@ -14,7 +14,9 @@ from coopnode.governance.members.rpc_schemas import (
     ApplicationList,
     AttestationView,
     AttestMember,
+    AvailableName,
     CallToReconvene,
+    CheckName,
     GetRoster,
     GetTellers,
     LeaveCoop,
@@ -89,6 +91,12 @@ def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) 
     return AttestationView(subject_id.hex(), name, criterion, criteria[criterion], request.until_ms), post_commit
 
 
+def check_name(tx: Transaction, context: NodeContext, request: CheckName) -> AvailableName:
+    """Check a trading name. Raises InvalidInputError (name_taken)."""
+    context.check_name(tx, request.name)
+    return AvailableName(request.name)
+
+
 def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> tuple[MembershipChange, PostCommit]:
     """Leave the co-op."""
     name = context.require_membership().roster.name
@@ -117,6 +125,7 @@ def call_to_reconvene(
 
 OPERATIONS = (
     query(GetRoster, get_roster),
+    query(CheckName, check_name),
     query(GetTellers, get_tellers),
     query(ListApplications, list_applications),
     mutation(AttestMember, attest_member),

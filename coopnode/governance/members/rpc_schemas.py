@@ -187,6 +187,18 @@ class AttestMember(RpcRequest[AttestationView], tag="coop.attest"):
     reason: str = ""
 
 
+class AvailableName(Struct):
+    """A trading name that this member may use."""
+
+    name: str
+
+
+class CheckName(RpcRequest[AvailableName], tag="coop.check_name"):
+    """Check that a trading name is not confusable with another member's."""
+
+    name: str
+
+
 class MembershipChange(Struct):
     """A change to this member's status that takes effect with the next block."""
 

@@ -14,7 +14,7 @@ from tests.support.members import MemberNode
 def make_message(
     author: MemberNode,
     to: MemberNode,
-    thread_id: bytes,
+    thread_id: bytes | None,
     body: Mapping[str, Any],
     *,
     number: int = 0,
@@ -23,8 +23,9 @@ def make_message(
     seat: int = 0,
     signer: MemberNode | None = None,
 ) -> DirectMessage:
-    """Build a direct message. Pass `signer` to sign it with a key other than the author's."""
+    """Build a direct message, in a new thread if `thread_id` is None. `signer` signs instead of the author."""
     context = author.context
+    thread_id = thread_id or messages.make_thread_id(kind, author.member_id, to.member_id, context.env.random_bytes(16))
     return messages.sign_direct_message(
         kind,
         body,

@@ -60,7 +60,7 @@ class RepeatingRelayClient(PeerClient):
 async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment) -> None:
     anna, bert = market.net["anna"], market.net["bert"]
     body = {"event": "request_quote", "items": [["flour", 1]]}
-    message = builders.make_message(bert, anna, bytes(16), body)
+    message = builders.make_message(bert, anna, None, body)
     client = RepeatingRelayClient(anna.context, [builders.make_envelope(message, bert, anna)])
     delivery = MessageDeliveryService(FakeHost(anna.context), client)
     assert not await delivery._fetch_from_relay(bert.member_id, (), 0)

@@ -35,9 +35,7 @@ def transport(tmp_path: Path) -> Iterator[FakeTransport]:
 def queue_message(transport: FakeTransport, author: str = "anna", text: str = "x") -> bytes:
     """Queue a message for Bert and return its ID."""
     context, bert = transport.net[author].context, transport.net["bert"].member_id
-    message = make_message(
-        transport.net[author], transport.net["bert"], context.env.random_bytes(16), QUOTE_REQUEST | {"text": text}
-    )
+    message = make_message(transport.net[author], transport.net["bert"], None, QUOTE_REQUEST | {"text": text})
 
     def enqueue(tx: Transaction) -> None:
         tx.messages.add(message.thread_id, message.author, 0, message.message_id, message.signed.to_bytes(), None, 0)

@@ -144,7 +144,7 @@ def test_third_party_cannot_write_to_thread(
     assert market.view_order("anna", order)["status"] == "accepted"
     permissive_handler = MessageHandler(lambda *_: None, lambda *_: None, lambda _: None, lambda _: True)
     monkeypatch.setitem(MESSAGE_HANDLERS, "order", permissive_handler)
-    assert deliver(market, "anna", envelope) == messaging_envelopes.RECEIVED
+    assert deliver(market, "anna", envelope) == RejectionReason.NOT_A_PARTY  # The thread ID alone excludes them.
 
 
 def test_sender_recipient_and_kind_are_validated(market: OrderEnvironment, cora: str) -> None:

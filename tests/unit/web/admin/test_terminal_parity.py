@@ -18,24 +18,47 @@ from tests.unit.web.shop.test_catalog import parse_page
 PACKAGE = Path(coopnode.__file__).parent
 PAGE_PACKAGES = ("web/admin", "web/rendering", "web/setup", "web/shop")
 NOT_CALLED_BY_PAGES = {
+    "AcceptFeedChanges": "The feed page wakes the scheduler instead of waiting for the run.",
     "BuyItems": "The cart and checkout pages place orders.",
+    "CheckName": "The settings page makes the same check while saving.",
+    "ConfirmBallot": "The proposal page shows the ballot's status without waiting for it.",
+    "CreateLoginLink": "It is how the terminal opens the browser.",
     "ExportOrderDocument": "Order pages download the same documents through `web.shop.invoices`.",
     "ExportVoteCalendar": "The private calendar link on /admin/rooms has the same dates.",
     "GetCoop": "/members, /policy and /admin/membership show the same data.",
     "GetMinutes": "/minutes reads the same summaries.",
     "GetPolicyParameter": "/policy/NAME reads the same history.",
     "GetProfile": "/admin/profile reads the catalog.",
+    "GetRoom": "The goal room page builds the same view.",
     "GetRoomShoppingList": "The goal room page builds the list from the room that it has loaded.",
     "GetShoppingList": "/admin/shopping-lists gets every list at once.",
     "GetSpendingCover": "The proposal page computes the cover itself.",
+    "GetSyncReport": "Diagnostics. Nodes sync by themselves, and /admin/health shows the result.",
     "GetTellers": "/members shows the tellers and offices.",
+    "InviteTenant": "Installation: hosting starts processes on the machine.",
+    "ListPeers": "/admin/peers calls the same function.",
     "ListPolicy": "/policy reads the co-op state.",
     "ListPredecessorFiles": "The successor page lists the files itself.",
     "ListProposals": "/votes reads the same view.",
     "ListRfqs": "/admin/rfqs reads the catalog.",
+    "LookUpBarcode": "The product form calls the same function.",
+    "MatchShoppingList": "/list calls the same service.",
+    "PlanShoppingTrip": "The route planner calls the same service.",
     "RecoverKeys": "Repair: it works only while the node is stopped.",
+    "ReloadSettings": "The settings pages apply their changes themselves.",
+    "RenewCertificate": "Repair: certificates renew themselves.",
+    "ReportFeedSale": "It is for scripts that connect a till.",
+    "RestartNode": "The settings pages restart the node directly.",
+    "RunFeed": "The feed page wakes the scheduler instead of waiting for the run.",
+    "SearchListings": "The shop's search page calls the same service.",
+    "SendTestNotification": "The email settings page calls the same function.",
     "SetProductPreference": "The shopping list page saves the preferences of a whole list at once.",
     "SnapshotDatabase": "One step of `coopnode backup`. The node itself creates the backups of the settings page.",
+    "StartSync": "Diagnostics. Nodes sync by themselves, and /admin/health shows the result.",
+    "StartTenant": "Installation: hosting starts processes on the machine.",
+    "StopNode": "A stopped node could not be started again from the browser.",
+    "StopTenant": "Installation: hosting starts processes on the machine.",
+    "VerifyMinutes": "An audit that replays the whole chain and can take minutes.",
 }
 
 
@@ -98,6 +121,11 @@ async def test_keys_are_encrypted_and_rotated(admin: AdminSession) -> None:
     assert context.keys.identity.current.key == old_key
     assert (await admin.post_form("/admin/keys/rotate", passphrase="secret")).status == 303
     assert keystore.load_keys(context.data_dir.keys, "secret").identity.current.key != old_key
+
+
+async def test_another_members_name_is_refused_in_the_settings(admin: AdminSession) -> None:
+    response = await admin.post_form("/admin/settings/general", name="B\u0435rt")
+    assert (response.status, 'id="name-error"' in response.text) == (400, True)
 
 
 async def test_leaving_needs_the_name_of_the_coop(admin: AdminSession) -> None:
