@@ -46,7 +46,7 @@ def read_minutes(net: InMemoryCoop, name: str = "anna", cache: MinutesCache | No
     def read_all(tx: Transaction) -> list[dict[str, Any]]:
         catalog = CatalogReader(tx, context)
         formatter = PhraseRenderer(
-            lambda member_id: reader.get_member_name(catalog, member_id),
+            catalog.get_member_name,
             lambda message: message.translate(TimelessFormatter()),
         )
         chain = reader.get_chain(tx, context)

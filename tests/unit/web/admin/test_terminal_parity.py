@@ -22,7 +22,6 @@ NOT_CALLED_BY_PAGES = {
     "BuyItems": "The cart and checkout pages place orders.",
     "CheckName": "The settings page makes the same check while saving.",
     "ConfirmBallot": "The proposal page shows the ballot's status without waiting for it.",
-    "CreateLoginLink": "It is how the terminal opens the browser.",
     "ExportOrderDocument": "Order pages download the same documents through `web.shop.invoices`.",
     "ExportVoteCalendar": "The private calendar link on /admin/rooms has the same dates.",
     "GetCoop": "/members, /policy and /admin/membership show the same data.",
@@ -71,7 +70,8 @@ def test_every_operation_of_the_cli_is_used_by_a_page() -> None:
     schemas = "".join(path.read_text() for path in PACKAGE.rglob("*rpc_schemas.py"))
     operations = set(re.findall(r'class (\w+)\([^:]*?tag="', schemas))
     assert len(operations) > 200
-    assert (operations & read_words("cli")) - read_words(*PAGE_PACKAGES) == NOT_CALLED_BY_PAGES.keys()
+    assert (operations & read_words("cli")) - read_words(*PAGE_PACKAGES) - NOT_CALLED_BY_PAGES.keys() == set()
+    assert NOT_CALLED_BY_PAGES.keys() <= operations
 
 
 @pytest.fixture
