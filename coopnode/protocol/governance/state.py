@@ -143,6 +143,8 @@ class HoldEntry:
     until_ms: int
     is_confirmed: bool
     """Whether a vote has passed it. Otherwise it rests on a steward's decision alone."""
+
+
 class NameEntry(NamedTuple):
     """A trading name, with the slot and time of the block that recorded it."""
 
