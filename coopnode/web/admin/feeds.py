@@ -64,7 +64,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
         feed = await node.execute(GetFeedLog(request.match_info["name"], RUNS_SHOWN))
-        values = {"feed": feed, "preview": preview, "webhook": await node.execute(GetFeedWebhook(feed.name))}
+        webhook = await node.execute(GetFeedWebhook(feed.name))
+        values = {"feed": feed, "preview": preview, "webhook": webhook}
         return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
     async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:

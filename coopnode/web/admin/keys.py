@@ -40,12 +40,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def rotate_key(request: web.Request, form: Form) -> web.StreamResponse:
         """Switch to a new signing key. If the recovery key is given, show the one that replaces it."""
         errors, recovery_key = FormErrors(), form.get("recovery_key", "").strip() or None
+        new_key = ""
         with errors.catch():
-            rotated = await node.execute(RotateKey(recovery_key, form.get("passphrase") or None))
-            if rotated.recovery_key is None:
-                return see_other(PATH, done="key_rotated")
-            return await render(request, errors, rotated.recovery_key)
-        return await render(request, errors)
+            new_key = (await node.execute(RotateKey(recovery_key, form.get("passphrase") or None))).recovery_key or ""
+        return await render(request, errors, new_key) if errors or new_key else see_other(PATH, done="key_rotated")
 
     async def set_passphrase(request: web.Request, form: Form) -> web.StreamResponse:
         """Encrypt the key file with a new passphrase, or decrypt it with `remove`."""
@@ -63,9 +61,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         errors = FormErrors()
         with errors.catch("sheet_key"):
             sheet = await node.execute(GetRecoverySheet(form.get("sheet_key", "").strip()))
-            today = f"{datetime.fromtimestamp(node.context.env.now_ms() // 1_000, UTC):%Y-%m-%d}"
-            return download_response(render_recovery_sheet(sheet, today), "recovery-sheet.html", "text/html")
-        return await render(request, errors)
+        if errors:
+            return await render(request, errors)
+        today = f"{datetime.fromtimestamp(node.context.env.now_ms() // 1_000, UTC):%Y-%m-%d}"
+        return download_response(render_recovery_sheet(sheet, today), "recovery-sheet.html", "text/html")
 
     yield admin.page_route(PATH, show_keys, Permission.SECURITY_WRITE)
     yield admin.form_route(f"{PATH}/rotate", rotate_key, Permission.SECURITY_WRITE, fresh=True)

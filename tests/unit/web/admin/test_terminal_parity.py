@@ -19,6 +19,7 @@ PACKAGE = Path(coopnode.__file__).parent
 PAGE_PACKAGES = ("web/admin", "web/rendering", "web/setup", "web/shop")
 NOT_CALLED_BY_PAGES = {
     "AcceptFeedChanges": "The feed page wakes the scheduler instead of waiting for the run.",
+    "AddListing": "The product editor saves all variants of a product in one operation.",
     "BuyItems": "The cart and checkout pages place orders.",
     "CheckName": "The settings page makes the same check while saving.",
     "ConfirmBallot": "The proposal page shows the ballot's status without waiting for it.",
@@ -45,6 +46,7 @@ NOT_CALLED_BY_PAGES = {
     "PlanShoppingTrip": "The route planner calls the same service.",
     "RecoverKeys": "Repair: it works only while the node is stopped.",
     "ReloadSettings": "The settings pages apply their changes themselves.",
+    "RemoveListing": "The product editor and the bulk actions delete several listings in one operation.",
     "RenewCertificate": "Repair: certificates renew themselves.",
     "ReportFeedSale": "It is for scripts that connect a till.",
     "RestartNode": "The settings pages restart the node directly.",
