@@ -12,6 +12,7 @@ from typing import Any, cast
 from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.visibility import get_holds_in_force
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
@@ -62,6 +63,10 @@ class GovernanceView:
     def chain(self) -> minutes.ChainSummary:
         """The summary of the finalized blocks. The first use after the node starts replays them all."""
         return minutes.get_minutes_cache(self._context).get_chain(self._tx, self._context)
+
+    def list_held_members(self) -> list[bytes]:
+        """Return the sorted IDs of the members with a hold in force on any of their listings."""
+        return sorted({hold.target.member_id for hold in get_holds_in_force(self._context).values()})
 
     def get_member_name(self, member_id: bytes) -> str:
         """Return a member's display name."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import chain, islice
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from coopnode.catalog import visibility
-from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.queries import CatalogReader, parse_sku
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.core import own_records
@@ -39,6 +39,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import holds
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.revisions import MAX_HOLD_WINDOW_MS
+from coopnode.protocol.governance.state import HoldEntry
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.storage import Transaction
 
@@ -110,17 +111,21 @@ def _resolve_target(tx: Transaction, context: NodeContext, member: str, sku: str
     member_id = resolve_member(tx, context, member)
     if not sku:
         return ModerationTarget(member_id)
-    try:
-        key = records.make_listing_key(sku)
-        value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, key)
-        if value is not None:
-            listing = records.decode_record(LISTING, key, value)
-            return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
-        if CatalogReader(tx, context).is_remote(member_id) or reports.is_reported(tx, member_id, sku):
-            return ModerationTarget(member_id, sku)
-    except ProtocolError:
-        pass  # An invalid SKU or record counts as absent.
+    if listing := _load_listing(tx, member_id, sku):
+        return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
+    may_exist = CatalogReader(tx, context).is_remote(member_id) or reports.is_reported(tx, member_id, sku)
+    if may_exist and parse_sku(sku.encode()) is not None:
+        return ModerationTarget(member_id, sku)
     raise NotFoundError("This member has no product with the SKU '{sku}'.", sku=truncate_input(sku)).for_field("sku")
+
+
+def _load_listing(tx: Transaction, member_id: bytes, sku: str) -> dict[str, Any]:
+    """Return a stored listing whether or not this site shows it, or {} if it is missing or invalid."""
+    value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, sku.encode())
+    try:
+        return {} if value is None else records.decode_record(LISTING, sku.encode(), value)
+    except ProtocolError:
+        return {}
 
 
 def get_moderation_log(tx: Transaction, context: NodeContext, _request: GetModerationLog) -> ModerationLog:
@@ -128,14 +133,7 @@ def get_moderation_log(tx: Transaction, context: NodeContext, _request: GetModer
     catalog, roster = CatalogReader(tx, context), context.require_membership().roster
     return ModerationLog(
         holds=[
-            HoldView(
-                poll_id.hex(),
-                hold.target.member_id.hex(),
-                catalog.get_member_name(hold.target.member_id),
-                hold.target.sku,
-                hold.until_ms,
-                hold.is_confirmed,
-            )
+            _serialize_hold(tx, catalog, poll_id, hold)
             for poll_id, hold in sorted(visibility.get_holds_in_force(context).items())
         ],
         hidden=sorted(
@@ -175,6 +173,21 @@ def _iter_records(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes
             rows = tx.catalogs.iter_records(StreamId(site_id, STREAM_MEMBERS), HIDDEN)
             for record in visibility.parse_hiding_records(islice(rows, MAX_RECORDS_PER_SITE + len(roster.members))):
                 yield site_id, record
+
+
+def _serialize_hold(tx: Transaction, catalog: CatalogReader, poll_id: bytes, hold: HoldEntry) -> HoldView:
+    member_id, sku, _fingerprints = hold.target
+    listing = _load_listing(tx, member_id, sku)
+    return HoldView(
+        proposal=poll_id.hex(),
+        member=member_id.hex(),
+        member_name=catalog.get_member_name(member_id),
+        sku=sku,
+        until_ms=hold.until_ms,
+        is_confirmed=hold.is_confirmed,
+        title=listing.get("title", ""),
+        text=listing.get("text", ""),
+    )
 
 
 def _serialize_record(catalog: CatalogReader, site_id: bytes, record: HidingRecord) -> HidingView:

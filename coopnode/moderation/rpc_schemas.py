@@ -89,6 +89,9 @@ class HoldView(Struct):
     sku: str
     until_ms: int
     is_confirmed: bool
+    title: str
+    text: str
+    """The listing's current title and description, for those who vote on it. Empty if it is not stored here."""
 
 
 class ModerationLog(Struct):

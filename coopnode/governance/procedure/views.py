@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import cast
 
+from coopnode.catalog.visibility import get_holds_in_force
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.procedure import history
@@ -43,8 +44,11 @@ def serialize_procedure(
     is_voter = in_notice is not None and member_id in in_notice.electorate
     kind, candidates = proposal.fields["effect"]["kind"], tuple(_iter_candidates(governance, poll))
     own_status = next((entry.status for entry in candidates if entry.member == member_id.hex()), None)
+    notes = [] if poll is None else list(_iter_notes(governance, poll, member_id, stage in ("notice", "open")))
+    if hold := get_holds_in_force(context).get(poll_id):
+        notes.append(_("Not shown on any site until {time}.", time=format_datetime(hold.until_ms)))
     return ProposalProcedure(
-        notes=() if poll is None else tuple(_iter_notes(governance, poll, member_id, stage in ("notice", "open"))),
+        notes=tuple(notes),
         pending=() if in_notice is None else tuple(_iter_pending_amendments(tx, governance, in_notice, member_id)),
         adopted=tuple(_iter_adopted_amendments(governance, poll_id)),
         candidates=candidates,

@@ -48,7 +48,7 @@ async def get_period_starts(node: NodeRuntime) -> dict[str, int]:
     """Return when each period starts: at midnight where the shop is, or in UTC if its profile has no coordinates."""
 
     def get_time_zone(reader: CatalogReader) -> tzinfo:
-        place = reader.get_member(node.context.member_id)["profile"].get("place")
+        place = reader.get_member(node.context.member_id, include_hidden=True)["profile"].get("place")
         return (place and opening_hours.get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"]))) or UTC
 
     zone = await node.read(lambda tx: get_time_zone(CatalogReader(tx, node.context)))

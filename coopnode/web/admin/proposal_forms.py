@@ -357,18 +357,17 @@ class ProposalForms:
         )
 
     def _reinstatement_form(self) -> ProposalForm:
+        choices = dict(self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED))
+        for member_id in self.governance.list_held_members():
+            choices[member_id.hex()] = self.governance.get_member_name(member_id)
         return ProposalForm(
             "reinstate",
             _("Reinstate a member"),
-            _("Ends a suspension, gives an associate member a vote, or readmits a former member."),
+            _("Ends a suspension or hold, gives an associate member a vote, or readmits a former member."),
             _("Welcome back"),
             charter.ADMISSION,
             lambda form: ProposalQuestion(ReinstateEffect(member=form.get("member", ""))),
-            (
-                ProposalField(
-                    "member", _("Member"), choices=self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED)
-                ),
-            ),
+            (ProposalField("member", _("Member"), choices=tuple(choices.items())),),
         )
 
     def _key_recovery_form(self) -> ProposalForm:
