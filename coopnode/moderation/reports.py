@@ -26,6 +26,7 @@ from coopnode.moderation.rpc_schemas import (
     ReportStatus,
     ReportView,
 )
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
 from coopnode.protocol.errors import ProtocolError
@@ -91,7 +92,7 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
     """Store a draft from `check_draft`, notify the operator, and return the token of the reporter's link."""
     report_id, now_ms = context.env.random_bytes(_ID_BYTES), context.env.now_ms()
     if not is_reported(tx, draft.member_id, draft.sku):  # One notification per listing, however many report it.
-        channels = get_notification_channels(context.config, is_guest=False, has_email=False)
+        channels = get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
         tx.notifications.add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
     tx.listing_reports.save(
         ReportRow(
@@ -178,7 +179,7 @@ def _decide(tx: Transaction, context: NodeContext, row: ReportRow, status: Repor
     now_ms = context.env.now_ms()
     decided = replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
     tx.listing_reports.save(decided)
-    channels = get_notification_channels(context.config, is_guest=True, has_email=bool(row.email))
+    channels = get_notification_channels(MessageBox(tx, context), is_guest=True, has_email=bool(row.email))
     tx.notifications.add(row.report_id, REPORTER_SCOPE, DECIDED, now_ms, channels)
     return decided
 

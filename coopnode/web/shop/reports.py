@@ -37,7 +37,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
     async def find_listing(fields: Form) -> Json:
         member_id, sku = parse_member_id(fields.get("member", "")), fields.get("sku", "")
-        return await listing_lookup.fetch_remote_listing(node, cache, member_id, sku) or await node.read(
+        if forwarded := await listing_lookup.fetch_remote_listing(node, cache, member_id, sku):
+            return forwarded
+        return await node.read(
             lambda tx: listing_lookup.get_local_listing(CatalogReader(tx, node.context, cache), member_id, sku)
         )
 

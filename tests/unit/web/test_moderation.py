@@ -319,7 +319,7 @@ async def test_existing_order_and_own_profile_survive_a_hold(market: InMemoryCoo
     advance_time(market, 1)
     async with serve_member(market) as node:
         admin = await log_in_admin(node)
-        assert KNIFE["title"] in (await node.get(order_path)).text
+        assert LISTING_MARKER in (await node.get(order_path)).text
         assert "Since 1912" in (await admin.get("/admin/profile")).text
         assert "Listings of yours are hidden" in (await admin.get("/admin")).text
         assert "On hold, awaiting vote" in (await admin.get("/admin/moderation")).text
