@@ -18,7 +18,7 @@ from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
 from coopnode.governance.views import GovernanceView
-from coopnode.node.notifications import certificate, moderation, orders, procedure, reconvene, security
+from coopnode.node.notifications import backups, certificate, moderation, orders, procedure, reconvene, security
 from coopnode.node.notifications.channels import (
     NotificationChannel,
     NotificationDeliveryError,
@@ -154,6 +154,9 @@ ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
     """Send due notifications on all configured channels until canceled."""
     sources = [VOTE_SOURCE, MODERATION_SOURCE, ORDER_SOURCE, SECURITY_SOURCE]
+    if node.context.config.backup_passphrase:
+        get_due = partial(backups.get_due_warnings, node.backups)
+        sources.append(NotificationSource(get_due, backups.mark_warning_sent, VOTES_POLL_INTERVAL_S))
     if node.context.config.https == HTTPS_AUTO:
         get_due = partial(certificate.get_due_warnings, node.certificates)
         sources.append(NotificationSource(get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S))

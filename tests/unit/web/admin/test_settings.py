@@ -16,10 +16,11 @@ from coopnode.common import config
 from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.connectivity import report as connectivity
+from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.settings import SettingsService, revert_trial
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, wait_until
-from tests.unit.web.notifications.test_orders import FakeSmtpServer, smtp
+from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
 
 __all__ = ["coop", "member", "node", "smtp"]
 PASSPHRASE = "seven sacks of rye"
@@ -191,6 +192,17 @@ async def test_failed_backup_is_shown_until_one_succeeds(
     (tmp_path / "usb").mkdir()
     await member.post_form("/admin/settings/backups/create")
     assert "usb does not exist" not in (await member.get("/admin")).text
+
+
+async def test_failed_backup_is_emailed(node: RunningNode, smtp: FakeSmtpServer, tmp_path: Path) -> None:
+    values = {"backup_passphrase": PASSPHRASE, "backup_directory": str(tmp_path / "usb"), **mail_settings(smtp)}
+    node.node.context.config = replace(node.node.context.config, **values)
+    await node.node.backups.back_up()
+    task = asyncio.create_task(run_notification_scheduler(node.node))
+    await wait_until(lambda: bool(smtp.received))
+    task.cancel()
+    await asyncio.wait([task])
+    assert smtp.received[0]["Subject"] == "Anna's Tools: the backup failed"
 
 
 async def test_legal_pages_are_public_escaped_and_linked(member: AdminSession, node: RunningNode) -> None:
