@@ -19,7 +19,7 @@ import pytest
 from PIL import Image
 from playwright.async_api import Browser, Locator, Page, expect
 
-from tests.browser.page_checks import check_page
+from tests.browser.page_checks import check_page, expand_details
 from tests.e2e.test_setup import launch_new_node
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -121,7 +121,7 @@ async def prepare_to_sell(seller: Person) -> None:
     await seller.click("Save")
     await seller.navigate("Dashboard")
     await seller.click("Choose how you get paid")
-    await seller.click("Bank transfer")
+    await seller.click(re.compile("^Bank transfer"))
     await seller.click("Save")
     await seller.navigate("Dashboard")
     await expect(seller.page.get_by_text("4 of 7 done")).to_be_visible()
@@ -147,6 +147,7 @@ async def fulfill(seller: Person) -> None:
     await seller.reload_until(seller.page.get_by_role("link", name=order))
     await seller.click(order, within="main")
     for action in ("Mark as paid", "Mark as shipped", "Create invoice"):
+        await expand_details(seller.page)
         await seller.click(action)
     await expect(seller.page.locator("main a[href*='/invoice/']").first).to_be_visible()
     await seller.capture("order")
@@ -204,3 +205,14 @@ async def test_two_new_nodes_reach_an_invoiced_order_and_a_vote(browser: Browser
 
     await vote(baker, seller)
     report("Vote")
+
+    site = links[0].partition("/setup")[0]
+    await baker.open(f"{site}/admin/settings/backups")
+    await baker.fill({"Backup passphrase": "seven sacks of rye"})
+    await baker.click("Save")
+    await baker.click("Back up now")
+    async with baker.page.expect_download():
+        await baker.page.get_by_role("button", name="Download").first.click()
+    for name in ("backups", "general", "email", "address", "advanced"):
+        await baker.open(f"{site}/admin/settings/{name}")
+        await check_page(baker.page, f"settings-{name}")
