@@ -146,8 +146,8 @@ async def fulfill(seller: Person) -> None:
     order = re.compile(r"\d{4}-00001")
     await seller.reload_until(seller.page.get_by_role("link", name=order))
     await seller.click(order, within="main")
+    await expand_details(seller.page)
     for action in ("Mark as paid", "Mark as shipped", "Create invoice"):
-        await expand_details(seller.page)
         await seller.click(action)
     await expect(seller.page.locator("main a[href*='/invoice/']").first).to_be_visible()
     await seller.capture("order")

@@ -19,7 +19,11 @@ def get_due_warnings(
 ) -> list[OutgoingNotification]:
     """Return today's warning if the latest backup failed and the warning has not been sent."""
     failure, notification_id = backups.failure, f"{context.env.now_ms() // DAY_MS}.backup"
-    if failure is None or channel is not DeliveryChannel.EMAIL or tx.meta.get(SENT_META_KEY) == notification_id.encode():
+    if (
+        failure is None
+        or channel is not DeliveryChannel.EMAIL
+        or tx.meta.get(SENT_META_KEY) == notification_id.encode()
+    ):
         return []
     text = f"{failure.warning.translate()} {url}/admin/settings/backups"
     subject = _("{name}: the backup failed", name=context.config.name)

@@ -113,6 +113,18 @@ async def test_email_password_is_used_but_never_shown_or_sent_elsewhere(
     assert 'id="smtp_password-error"' in response.text
 
 
+async def test_https_needs_the_authoritys_terms_accepted(
+    member: AdminSession, node: RunningNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    terms = "https://ca.example/terms"
+    monkeypatch.setattr("coopnode.node.https.acme_client.fetch_terms_url", lambda *_: terms)
+    fields = {"public_url": "https://shop.example", "https": "auto"}
+    assert f'href="{terms}"' in (await member.post_form("/admin/settings/address", **fields)).text
+    assert read_file(node)["https"] == "off"
+    await member.post_form("/admin/settings/address", **fields, accepted_terms=terms)
+    assert (read_file(node)["https"], read_file(node)["acme_accepted_terms"]) == ("auto", terms)
+
+
 async def test_background_work_restarts_with_new_settings(node: RunningNode) -> None:
     settings, seen = node.node.settings, list[str]()
 
@@ -179,6 +191,10 @@ async def test_backups_follow_the_schedule_and_the_newest_are_kept(
         (tmp_path / "copy").write_bytes(await response.read())
     assert backup.verify_backup(tmp_path / "copy", PASSPHRASE).is_encrypted
     assert (await member.post_form("/admin/settings/backups/download", name="../keys.json")).status == 404
+    coop.clock.ahead_ms = HOUR_MS // 3
+    stale = await member.post_form("/admin/settings/backups/download", name=newest[3])
+    assert "Content-Disposition" not in stale.headers
+    assert stale.status != 404
 
 
 async def test_failed_backup_is_shown_until_one_succeeds(
