@@ -28,7 +28,7 @@ from coopnode.node.notifications.channels import (
 from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DAY_MS
-from coopnode.storage import Transaction
+from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
@@ -175,6 +175,8 @@ async def _run_channel(
     while not _is_cancelling():
         try:
             await _send_due(node, channel, source, retries)
+        except StorageUnavailableError as error:  # the node reports this itself, and the next pass tries again
+            log.debug("Notifications are waiting: %s", error)
         except Exception:  # notification failures must not stop the node
             log.exception("Failed to process notifications")
         await asyncio.sleep(0 if _is_cancelling() else poll_interval_s)
