@@ -29,7 +29,6 @@ CredentialChange = Callable[[Transaction, UserRow], list[str] | None]
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the account page."""
-    context = admin.node.context
 
     async def show_account(request: web.Request) -> web.StreamResponse:
         """Show the user's credentials and sessions."""
@@ -37,11 +36,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def set_password(request: web.Request, form: Form) -> web.StreamResponse:
         """Set or change the user's password."""
-        membership = context.membership
-        words = (admin.get_user(request).username, context.config.name, membership.roster.name if membership else "")
+        membership = admin.node.context.membership
+        words = (
+            admin.get_user(request).username,
+            admin.node.context.config.name,
+            membership.roster.name if membership else "",
+        )
         try:
             password = form.get("new_password", "")
-            password_hash = await asyncio.to_thread(passwords.hash_new_password, context.env, password, words)
+            password_hash = await asyncio.to_thread(
+                passwords.hash_new_password, admin.node.context.env, password, words
+            )
             return await _change_credentials(
                 admin, request, lambda tx, user: tx.users.update(replace(user, password_hash=password_hash))
             )
@@ -64,7 +69,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             passkey = await asyncio.to_thread(
                 passkeys.verify_registration,
-                context,
+                admin.node.context,
                 admin.get_user(request),
                 form.get("passkey", ""),
                 purpose=purpose,
@@ -113,15 +118,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    context = admin.node.context
 
     async def show_totp_setup(request: web.Request) -> web.StreamResponse:
         """Show a new secret for an authenticator app. It is stored once the user has entered a code for it."""
-        return await render(request, totp.generate_secret(context.env), FormErrors())
+        return await render(request, totp.generate_secret(admin.node.context.env), FormErrors())
 
     async def render(request: web.Request, secret: str, errors: FormErrors) -> web.StreamResponse:
         def build(_tx: Transaction, _catalog: CatalogReader) -> Json:
-            uri = totp.get_provisioning_uri(secret, admin.get_user(request).username, context.config.name)
+            uri = totp.get_provisioning_uri(secret, admin.get_user(request).username, admin.node.context.config.name)
             return {"secret": secret, "uri": uri, "qr_code": Markup(render_qr_svg(uri)), "errors": errors}  # noqa: S704
 
         return await admin.render_page(request, "admin/totp.html", build, status=400 if errors else 200)
@@ -131,7 +135,7 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         secret, code = form.get("secret", "")[:32], form.get("totp_code", "")
         try:
             return await _change_credentials(
-                admin, request, lambda tx, user: totp.enable_totp(tx, context, user, secret, code)
+                admin, request, lambda tx, user: totp.enable_totp(tx, admin.node.context, user, secret, code)
             )
         except NodeError as error:
             return await render(request, secret, FormErrors({"totp_code": error.message}))
@@ -145,7 +149,7 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def replace_recovery_codes(request: web.Request, _form: Form) -> web.StreamResponse:
         """Replace the recovery codes and show the new ones."""
         return await _change_credentials(
-            admin, request, lambda tx, user: totp.replace_recovery_codes(tx, context.env, user)
+            admin, request, lambda tx, user: totp.replace_recovery_codes(tx, admin.node.context.env, user)
         )
 
     yield admin.page_route(f"{PATH}/totp", show_totp_setup, Permission.ADMIN_ACCESS)
