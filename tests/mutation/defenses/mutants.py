@@ -84,7 +84,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/templates/shop/proposal.html",
         (
-            "{% if is_logged_in %}{{ liveness_macros",
+            '{% if can("governance:read") %}{{ liveness_macros',
             "{% if true %}{{ liveness_macros",
             "unit/node/test_liveness.py::test_loss_of_two_of_five_is_explained_everywhere",
         ),
