@@ -17,6 +17,8 @@ from coopnode.storage.tables.users import UserRow
 
 DEFAULT_OWNER_NAME = "owner"
 MAX_USERNAME_CHARS = 64
+LAST_USER_ID_META_KEY = "last_user_id"
+"""IDs are never reused, so a new user inherits nothing from a removed one."""
 _USERNAME = re.compile(rf"\w[\w.@+-]{{0,{MAX_USERNAME_CHARS - 1}}}")
 
 
@@ -57,9 +59,7 @@ def create_first_owner(tx: Transaction, username: str = DEFAULT_OWNER_NAME, pass
     """
     if tx.users.list_all():
         raise NodeError("This shop already has an owner. Log in instead.")
-    owner = replace(
-        tx.users.add(parse_username(username), Role.OWNER.value, can_vote=True), password_hash=password_hash
-    )
+    owner = replace(_create_user(tx, parse_username(username), Role.OWNER, can_vote=True), password_hash=password_hash)
     tx.users.update(owner)
     return owner
 
@@ -83,6 +83,12 @@ def build_user_view(tx: Transaction, user: UserRow) -> UserView:
     )
 
 
+def _create_user(tx: Transaction, username: str, role: Role, *, can_vote: bool) -> UserRow:
+    user_id = tx.meta.get_int(LAST_USER_ID_META_KEY) + 1
+    tx.meta.set_int(LAST_USER_ID_META_KEY, user_id)
+    return tx.users.add(user_id, username, role.value, can_vote=can_vote)
+
+
 def _list_users(tx: Transaction, _context: NodeContext, _request: ListUsers) -> UserList:
     return UserList([build_user_view(tx, user) for user in tx.users.list_all()])
 
@@ -93,7 +99,7 @@ def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> tuple
         ensure_owner(tx)
     if tx.users.find(username) is not None:
         raise InvalidInputError("There is already a user named '{name}'.", name=username)
-    return build_user_view(tx, tx.users.add(username, request.role.value, can_vote=request.can_vote)), PostCommit()
+    return build_user_view(tx, _create_user(tx, username, request.role, can_vote=request.can_vote)), PostCommit()
 
 
 def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> tuple[UserView, PostCommit]:

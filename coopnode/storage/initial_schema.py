@@ -193,7 +193,7 @@ CREATE TABLE predecessor_members (
 
 -- The users of the admin pages.
 CREATE TABLE users (
-    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    id INTEGER PRIMARY KEY,
     username TEXT NOT NULL UNIQUE,
     role TEXT NOT NULL,
     can_vote INTEGER NOT NULL,

@@ -48,14 +48,11 @@ class UserTable:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
 
-    def add(self, username: str, role: str, *, can_vote: bool) -> UserRow:
+    def add(self, user_id: int, username: str, role: str, *, can_vote: bool) -> UserRow:
         """Store a new user without credentials."""
-        self._db.execute(
-            "INSERT INTO users (username, role, can_vote, is_disabled, password_hash, totp_secret, totp_step, "
-            "recovery_codes, last_login_ms) VALUES (?, ?, ?, 0, '', ?, 0, '', 0)",
-            (username, role, int(can_vote), b""),
-        )
-        return self._select("WHERE username = ?", username)[0]
+        row = (user_id, username, role, int(can_vote), b"")
+        self._db.execute("INSERT INTO users VALUES (?, ?, ?, ?, 0, '', ?, 0, '', 0)", row)
+        return self._select("WHERE id = ?", user_id)[0]
 
     def update(self, user: UserRow) -> None:
         """Overwrite everything but a user's name."""

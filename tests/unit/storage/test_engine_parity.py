@@ -45,7 +45,14 @@ UNORDERED_METHODS = {
     "shopping.list_all",
 }
 """Methods whose callers treat the result as a set or ignore the order of ties."""
-ROW_ID_METHODS = {"messages.add", "messages.list_after", "messages.get_last_seq", "notifications.list_undelivered"}
+ROW_ID_METHODS = {
+    "audit_log.count",
+    "audit_log.list_entries",
+    "messages.add",
+    "messages.list_after",
+    "messages.get_last_seq",
+    "notifications.list_undelivered",
+}
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
 FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
 """Fixed values for parameters that take row IDs or a fixed number of items."""

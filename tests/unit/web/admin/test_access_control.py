@@ -42,6 +42,7 @@ ACCESS = {
     # Products
     "/admin/stock": (ALL, "OMCV"),
     "/admin/stock/quantity": ("", "OMFCV"),
+    "/admin/stock/bulk/set_stock": ("", "OMFCV"),
     "/admin/stock/import": ("OMCV", "OMCV"),
     "/admin/feeds": ("OMCV", "OMCV"),
     "/admin/discounts": (ALL, "OMCV"),
@@ -90,6 +91,7 @@ ACCESS = {
     "/admin/profile": ("OM", "OM"),
     "/admin/testimonials": ("", "OM"),
     "/admin/shipping": ("OM", "OM"),
+    "/admin/places": ("OM", "OM"),
     "/admin/guests": ("OM", "OM"),
     "/admin/checklist": ("", "OM"),
     "/admin/legal": ("OM", "OM"),
@@ -103,7 +105,9 @@ ACCESS = {
     "/admin/move": ("O", "O!"),
     "/admin/tokens": ("O", "O!"),
     "/admin/tokens/revoke": ("", "O"),
-    "/admin/webhooks": ("O", "O"),
+    "/admin/webhooks": ("O", "O!"),
+    "/admin/webhooks/test": ("", "O"),
+    "/admin/webhooks/redeliver": ("", "O"),
 }
 PATH_VALUES = {"decision": ["ignore"], "action": ["grant", "setup"], "kind": ["order", "packing-slip"]}
 """Candidates for path parameters that must match a pattern."""
