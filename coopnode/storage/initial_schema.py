@@ -306,10 +306,16 @@ CREATE TABLE inventory_index (
     search_text TEXT NOT NULL DEFAULT '',
     sort_title TEXT NOT NULL DEFAULT ''
 ) STRICT, WITHOUT ROWID;
+-- One index for each sort order. Each holds all columns, so that no filter has to look up rows in the table.
 CREATE INDEX inventory_by_title ON inventory_index (
-    sort_title, sku, has_listing, is_published, quantity_milli, category, search_text
+    sort_title, sku, has_listing, is_published, quantity_milli, currency, price_minor, category, search_text
 );
-CREATE INDEX inventory_by_quantity ON inventory_index (quantity_milli, sku, has_listing);
+CREATE INDEX inventory_by_price ON inventory_index (
+    currency, price_minor, sku, has_listing, is_published, quantity_milli, category, search_text, sort_title
+);
+CREATE INDEX inventory_by_quantity ON inventory_index (
+    quantity_milli, sku, has_listing, is_published, currency, price_minor, category, search_text, sort_title
+);
 CREATE INDEX inventory_by_category ON inventory_index (category);
 CREATE INDEX inventory_by_variant ON inventory_index (variant_of) WHERE variant_of <> '';
 
@@ -443,16 +449,20 @@ CREATE TABLE orders (
     PRIMARY KEY (thread, side)
 ) STRICT;
 CREATE INDEX orders_by_updated ON orders (side, updated_at_ms);
--- Holds every column that order lists filter and sort by, so that a search reads only this index.
+-- These two hold every column that order lists filter and sort by, so that a search reads only an index.
 CREATE INDEX orders_by_created ON orders (
     side, created_at_ms, thread, status, currency, total_minor, payment_status, payment_due_ms, next_action, member_id,
+    search_text
+);
+CREATE INDEX orders_by_total ON orders (
+    side, currency, total_minor, thread, status, payment_status, payment_due_ms, created_at_ms, next_action, member_id,
     search_text
 );
 CREATE INDEX orders_by_member ON orders (side, member_id);
 CREATE INDEX orders_by_cart ON orders (cart_id);
 CREATE INDEX orders_by_number ON orders (number);
 CREATE INDEX orders_by_payment_reference ON orders (payment_reference);
-CREATE INDEX orders_needing_action ON orders (side) WHERE next_action <> '';
+CREATE INDEX orders_needing_action ON orders (side, created_at_ms, thread, next_action) WHERE next_action <> '';
 
 -- The invoices and credit notes of this member's sales.
 CREATE TABLE issued_invoices (

@@ -14,6 +14,7 @@ from typing import Any
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
+from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
 
 CATEGORY_SEPARATOR = " > "
 DEFAULT_REORDER_POINT_MILLI = 5_000
@@ -28,17 +29,18 @@ SORT_ORDERS = {
     "-stock": "quantity_milli DESC, sku DESC",
 }
 STOCK_CONDITIONS = {
-    "in_stock": "quantity_milli > 0",
+    "in_stock": "quantity_milli + 0 > 0",  # the sum keeps the planner on the index of the sort order
     "low": (
-        f"(quantity_milli BETWEEN 0 AND {DEFAULT_REORDER_POINT_MILLI} AND sku NOT IN (SELECT sku FROM reorder_rules)"
-        " OR sku IN (SELECT sku FROM reorder_rules JOIN inventory_index AS item USING (sku)"
-        " WHERE item.quantity_milli BETWEEN 0 AND reorder_point_milli))"
+        "quantity_milli BETWEEN 0 AND (SELECT max(point) FROM (SELECT reorder_point_milli AS point FROM reorder_rules"
+        f" UNION SELECT {DEFAULT_REORDER_POINT_MILLI}) AS points) AND quantity_milli <= coalesce((SELECT"
+        f" reorder_point_milli FROM reorder_rules WHERE sku = inventory_index.sku), {DEFAULT_REORDER_POINT_MILLI})"
     ),
     "sold_out": "quantity_milli = 0",
 }
 """Low stock includes what is sold out."""
 _UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
 """Stand-ins for a product without stock information, and for one that is in stock without a quantity."""
+_SORT_CHARS = 60
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _SAVE_LISTING = (
     "INSERT INTO inventory_index (sku, has_listing, is_published, sort_title, search_text, category, variant_of,"
@@ -88,7 +90,12 @@ class InventoryTable:
 
     def list_categories(self, limit: int) -> list[str]:
         """Return the category paths in use, sorted."""
-        sql = "SELECT DISTINCT category FROM inventory_index WHERE category > '' ORDER BY category LIMIT ?"
+        # Jumps from one value to the next in the index, where DISTINCT would read an entry for every product.
+        sql = (
+            "WITH RECURSIVE paths (path) AS (SELECT min(category) FROM inventory_index WHERE category > ''"
+            " UNION ALL SELECT (SELECT min(category) FROM inventory_index WHERE category > path) FROM paths"
+            " WHERE path IS NOT NULL) SELECT path FROM paths WHERE path IS NOT NULL LIMIT ?"
+        )
         return [row[0] for row in self._db.execute(sql, (limit,))]
 
     def list_variants(self, variant_of: str) -> list[str]:
@@ -183,7 +190,7 @@ def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> t
         sku,
         1,
         int(is_published),
-        listing["title"].casefold(),
+        listing["title"].casefold()[:_SORT_CHARS],
         " ".join((sku, listing["title"], listing.get("brand", ""), listing.get("gtin", ""))).casefold(),
         CATEGORY_SEPARATOR.join(listing.get("category", ())),
         listing.get("variant_of", ""),
@@ -199,8 +206,8 @@ def _to_stock_row(key: bytes, value: bytes | None) -> tuple[str, int]:
 
 
 def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
-    conditions = ["has_listing = 1"]
-    values: list[Any] = []
+    values: list[Any] = [to_search_pattern(word) for word in inventory_filter.text.split()]
+    conditions = [*[SEARCH_CONDITION] * len(values), "has_listing = 1"]
     if inventory_filter.is_published is not None:
         conditions.append("is_published = ?")
         values.append(int(inventory_filter.is_published))
@@ -212,7 +219,4 @@ def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
     if inventory_filter.after_sku:
         conditions.append("sku > ?")
         values.append(inventory_filter.after_sku)
-    for word in inventory_filter.text.casefold().split():
-        conditions.append("instr(search_text, ?) > 0")
-        values.append(word)
     return " AND ".join(conditions), values

@@ -12,6 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
+
 _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
 _FAR_FUTURE_MS = 2**60
@@ -204,7 +206,8 @@ class OrderTable:
     def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
         """Return the number of matching orders and the sum of their totals in minor units, by currency."""
         condition, values = _build_where(order_filter)
-        sql = f"SELECT currency, count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY currency"
+        # Grouping by an expression keeps the planner on the index by date, which reads only the period.
+        sql = f"SELECT currency || '', count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY 1"
         return {currency: (int(count), int(total)) for currency, count, total in self._db.execute(sql, values)}
 
     def list_changed(
@@ -233,7 +236,14 @@ class OrderTable:
 
     def list_counterparties(self, side: str) -> list[bytes]:
         """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
-        return [row[0] for row in self._db.execute("SELECT DISTINCT member_id FROM orders WHERE side = ?", (side,))]
+        # Jumps from one member to the next in the index, where DISTINCT would read an entry for every order.
+        first = "SELECT member_id FROM orders WHERE side = ? {} ORDER BY member_id LIMIT 1"
+        sql = (
+            f"WITH RECURSIVE parties (party) AS (SELECT ({first.format('')})"
+            f" UNION ALL SELECT ({first.format('AND member_id > party')}) FROM parties WHERE party IS NOT NULL)"
+            " SELECT party FROM parties WHERE party IS NOT NULL"
+        )
+        return [row[0] for row in self._db.execute(sql, (side, side))]
 
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order."""
@@ -446,6 +456,12 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
     """Return the SQL WHERE condition for an order filter, and its parameters."""
     conditions = ["side = ?"]
     values: list[Any] = [order_filter.side]
+    if order_filter.text:  # first, because it usually excludes the most rows
+        member_condition = (
+            f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
+        )
+        conditions.append(f"({SEARCH_CONDITION}{member_condition})")
+        values += [to_search_pattern(order_filter.text), *order_filter.members]
     if order_filter.needs_action:
         conditions.append("next_action <> ''")
     if order_filter.statuses:
@@ -462,10 +478,4 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         if time_ms is not None:
             conditions.append(condition)
             values.append(time_ms)
-    if order_filter.text:
-        member_condition = (
-            f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
-        )
-        conditions.append(f"(instr(search_text, ?) > 0{member_condition})")
-        values += [order_filter.text.casefold(), *order_filter.members]
     return " AND ".join(conditions), values

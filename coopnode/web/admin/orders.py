@@ -79,6 +79,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = {
             "order": order,
             "has_customer": order.customer != CustomerDetails(),
+            "permitted": {
+                kind.value
+                for kind in OrderEventKind
+                if admin.can(request, order_forms.get_required_permission(order.side, kind))
+            },
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
             "error_message": error_message,

@@ -238,8 +238,8 @@ async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, o
     text = parse_page(await anna.get("/admin")).text
     assert "Open orders 2 " in text
     assert "Sales today €19.50 2 orders" in text  # 3 × 2.50 + 2 × 1.00, and 4 × 2.50
-    assert "Sales, last 7 days CHF 100.00 €19.50 3 orders" in text
-    assert "Sales, last 30 days CHF 100.00 €119.50 4 orders" in text
+    assert "Sales, 7 days CHF 100.00 €19.50 3 orders" in text
+    assert "Sales, 30 days CHF 100.00 €119.50 4 orders" in text
     assert "coopnode " not in text
     for query, count in (("days=1", 2), ("days=7&status=closed", 2), ("q=CLARA&sort=-total", 5), ("page=2", 0)):
         assert parse_page(await anna.get(f"{ORDERS}?{query}")).attribute_values("input", "name").count("order") == count
