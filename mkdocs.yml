@@ -44,6 +44,7 @@ nav:
   - Home: index.md
   - tutorial.md
   - Sellers:
+      - sellers/admin.md
       - sellers/products.md
       - sellers/pricing.md
       - sellers/feeds.md

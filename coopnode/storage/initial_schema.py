@@ -458,6 +458,8 @@ CREATE INDEX orders_by_total ON orders (
     side, currency, total_minor, thread, status, payment_status, payment_due_ms, created_at_ms, next_action, member_id,
     search_text
 );
+CREATE INDEX orders_by_due ON orders (side, payment_due_ms) WHERE payment_due_ms IS NOT NULL;
+CREATE INDEX orders_open ON orders (status, side) WHERE status IN ('ordered', 'accepted', 'shipped');
 CREATE INDEX orders_by_member ON orders (side, member_id);
 CREATE INDEX orders_by_cart ON orders (cart_id);
 CREATE INDEX orders_by_number ON orders (number);

@@ -158,8 +158,7 @@ def get_sales_summary(tx: Transaction, _: NodeContext, request: GetSalesSummary)
         periods.append(
             [SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
         )
-    open_statuses = tuple(status.value for status in STATUS_FILTERS["open"])
-    return SalesSummary(tx.orders.count(OrderFilter(OrderSide.SELLER, statuses=open_statuses)), periods)
+    return SalesSummary(tx.orders.count_open_sales(), periods)
 
 
 def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> OrderView:

@@ -234,6 +234,12 @@ class OrderTable:
         condition, values = _build_where(order_filter)
         return int(self._db.execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
 
+    def count_open_sales(self) -> int:
+        """Return the number of this member's sales that are placed, accepted or on their way."""
+        # The statuses are literals, so that the partial index applies.
+        sql = "SELECT count(*) FROM orders WHERE status IN ('ordered', 'accepted', 'shipped') AND side = 'seller'"
+        return int(self._db.execute(sql).fetchone()[0])
+
     def list_counterparties(self, side: str) -> list[bytes]:
         """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
         # Jumps from one member to the next in the index, where DISTINCT would read an entry for every order.
