@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from playwright.async_api import Browser, Page, expect
+from playwright.async_api import Browser, FilePayload, Page, expect
 
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import PHONE, check_layout, check_page
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
+from tests.unit.web.admin.test_products import make_png
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 
@@ -48,9 +50,39 @@ async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: Ord
         await expect(page.get_by_text("It comes before noon.")).to_be_visible()
         await page.get_by_role("button", name="Complete order").click()
         await expect(page.get_by_text("completed").first).to_be_visible()
-        await page.get_by_role("link", name="All orders").click()
+        await page.get_by_role("link", name="← All orders").click()
         await page.get_by_role("link", name="Needs attention").click()
         await expect(page.get_by_text("No orders need your attention.")).to_be_visible()
+    await context.close()
+
+
+async def test_seller_adds_a_product_with_variants_on_a_phone(browser: Browser, market: OrderEnvironment) -> None:
+    context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
+    page = await context.new_page()
+    async with serve_member(market.net) as shop:
+        await log_in(page, shop)
+        await expect(page.get_by_role("link", name="All products")).to_be_hidden()
+        await page.get_by_role("button", name="Menu").click()
+        await page.get_by_role("link", name="All products").click()
+        await page.get_by_role("link", name="Add product").click()
+        await page.get_by_label("Product name").fill("Apron")
+        photos: list[FilePayload] = [
+            {"name": f"{color}.png", "mimeType": "image/png", "buffer": make_png(color)} for color in ("red", "blue")
+        ]
+        await page.get_by_label("Add images").set_input_files(photos)
+        await page.get_by_text("Add options such as size or color").click()
+        await page.get_by_label("Option 1", exact=True).fill("Size")
+        await page.get_by_label("New values for option 1").fill("S, L")
+        await page.get_by_role("button", name="Add variants").click()
+        await check_layout(page, "product-variants-phone")
+        await page.get_by_role("group", name="L", exact=True).get_by_label("Price").fill("19.90")
+        await page.keyboard.press("Enter")
+        await expect(page.get_by_text("Product saved.")).to_be_visible()
+        await expect(page.get_by_role("img", name="Image 2")).to_be_visible()
+        await page.get_by_role("link", name="← All products").click()
+        await page.get_by_label("Select Apron - L").check()
+        await page.get_by_role("button", name="Unpublish").click()
+        await expect(page.get_by_role("row", name="Apron - L")).to_contain_text(re.compile(r"Unpublished\s+€19.90"))
     await context.close()
 
 

@@ -85,7 +85,12 @@ def place_other_kinds(market: OrderEnvironment) -> None:
     market.post.execute("anna", rpc(AmendOrder), order=amended, changes={"quantities": [["flour", 9]]})
     draft = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
     market.post.execute(
-        "bert", checkout.check_out, access_token=GUEST_TOKEN, drafts=[draft], customer=CUSTOMER, destination={}
+        "bert",
+        checkout.check_out,
+        access_token=GUEST_TOKEN,
+        drafts=[draft],
+        customer=CUSTOMER | {"phone": "+41 41 555 01 01"},
+        destination={},
     )
     market.buy(price_limit=None)
     market.net.run_operation("bert", rpc(BuyItems), member="anna", items=[["salt", 1]])
