@@ -55,6 +55,7 @@ HISTORIES: list[list[Event]] = [
     RETURNED,
     [*RETURNED, ("anna", "credit_note", {}), ("anna", "refund", {})],
     [*PAID, ("anna", "complete", {})],
+    [*ACCEPTED, ("anna", "confirm_payment", {}), ("anna", "cancel", {}), ("anna", "refund", {})],
 ]
 GUEST_TOKEN = "checkout-of-a-guest-at-bert"
 _SKIPPED_LINKS = re.compile(r"export|download|format=|[?&](status|side=buyer&|reply|period|name)=|\.ics$")
