@@ -10,7 +10,7 @@ from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError
 
 
-class _CodeType(click.ParamType):
+class _CodeType(click.ParamType[str]):
     def __init__(self, name: str, parse: Callable[[str], str]) -> None:
         self.name, self._parse = name, parse
 

@@ -87,7 +87,7 @@ def _find_code(text: str, list_choices: Callable[[str], Choices]) -> str | None:
 
 @cache
 def _list_countries(language: str) -> Choices:
-    names = i18n.get_cldr_locale(language).territories
+    names = {str(code): name for code, name in i18n.get_cldr_locale(language).territories.items()}
     return _sort_by_name((code, names[code]) for code in names if code.isalpha() and code not in _NOT_COUNTRIES)
 
 
@@ -103,7 +103,7 @@ def _list_currencies(language: str) -> Choices:
 
 @cache
 def _list_languages(language: str) -> Choices:
-    names = i18n.get_cldr_locale(language).languages
+    names = {str(code): name for code, name in i18n.get_cldr_locale(language).languages.items()}
     return _sort_by_name((code, names[code]) for code in names if len(code) == len("en"))
 
 

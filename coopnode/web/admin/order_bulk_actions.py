@@ -108,7 +108,7 @@ def _check_can_ship(order: OrderView) -> None:
         raise InvalidInputError(
             "It has nothing to ship. Status: {label}.", label=descriptions.get_status_label(order.status)
         )
-    if order.collector or (order.shipping_method and order.shipping_method.kind == ShippingKind.PICKUP):
+    if order.collector or (order.shipping_method and order.shipping_method.kind == ShippingKind.PICKUP.value):
         raise InvalidInputError("It will be picked up. Open the order to mark it as ready for pickup.")
     if any(line.unfulfilled and line.weight_tolerance_bp is not None for line in order.lines):
         raise InvalidInputError("It is billed by final weight. Open the order to enter the weights.")

@@ -218,7 +218,7 @@ class ProposalForms:
             parse,
             (
                 ProposalField("amount", _("Amount")),
-                ProposalField("currency", _("Currency"), choices=list(regions.list_currencies())),
+                ProposalField("currency", _("Currency"), choices=tuple(regions.list_currencies())),
                 ProposalField("recipient", _("Recipient or purpose")),
                 ProposalField(
                     "payee",

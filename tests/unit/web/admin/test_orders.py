@@ -229,10 +229,8 @@ async def test_dashboard_sums_sales_by_period_and_currency(anna: AdminSession, o
         template = tx.orders.get(bytes.fromhex(orders[1]), "seller")
         assert template is not None
         for days, currency, status in ((6, "CHF", "completed"), (7, "EUR", "completed"), (1, "EUR", "canceled")):
-            changes = {"currency": currency, "status": status, "created_at_ms": now_ms - days * day_ms}
-            tx.orders.save(
-                replace(template, thread_id=bytes([days]) * 16, total_minor=10_000, next_action="", **changes)
-            )  # type: ignore[arg-type]
+            order = replace(template, thread_id=bytes([days]) * 16, total_minor=10_000, next_action="")
+            tx.orders.save(replace(order, currency=currency, status=status, created_at_ms=now_ms - days * day_ms))
 
     await anna.node.node.write(add_orders)
     text = parse_page(await anna.get("/admin")).text
