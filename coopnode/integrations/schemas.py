@@ -51,7 +51,7 @@ class AdminInput(ApiRequest, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 class CursorRequest(ApiRequest, frozen=True, kw_only=True):
     """Pagination parameters."""
 
-    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of results.")] = 50
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of results.")] = 25
     cursor: Annotated[str, Meta(max_length=500, description="`next_cursor` of the previous page.")] = ""
 
 

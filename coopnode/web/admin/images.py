@@ -27,7 +27,7 @@ class ImageUploader:
     """Stores uploaded images one at a time, because decoding a large image uses a lot of memory."""
 
     def __init__(self, node: NodeRuntime) -> None:
-        self._context = node.context
+        self._node = node
         self._lock = asyncio.Lock()
 
     async def store(self, file: IO[bytes]) -> bytes:
@@ -37,13 +37,14 @@ class ImageUploader:
 
     @cached_property
     def _image_store(self) -> ImageStore:
-        return ImageStore(self._context.data_dir.images, max_own_bytes=self._context.config.max_own_images_mb * MB)
+        context = self._node.context
+        return ImageStore(context.data_dir.images, max_own_bytes=context.config.max_own_images_mb * MB)
 
     def _store(self, file: IO[bytes]) -> bytes:
         data = file.read(MAX_IMAGE_BYTES + 1)
         if len(data) > MAX_IMAGE_BYTES:
             raise InvalidInputError("This image is too large. Resize it and try again.")
-        own_records.check_disk_quota(self._context)
+        own_records.check_disk_quota(self._node.context)
         return self._image_store.add_own_image(data)
 
 

@@ -12,7 +12,7 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.client.admin import AdminClient
 from coopnode.common.errors import NodeError
 from coopnode.integrations import schemas
-from coopnode.inventory.rpc_schemas import AddListing, UpdateProducts
+from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem, UpdateProducts
 from coopnode.protocol.catalog import records
 from coopnode.sales.invoices.rpc_schemas import VoidInvoice
 from coopnode.sales.orders.rpc_schemas import EraseCustomerData
@@ -34,10 +34,12 @@ async def test_put_replaces_and_patch_merges_but_both_keep_images(market: OrderE
     async with serve_shop(market) as shop:
         assert (await shop.call("PATCH /products/a%2Fb", listing)).status == 404
         assert (await shop.json("PUT /products/a%2Fb", listing))["listing"] == listing
-        await shop.server.node.execute(AddListing("a/b", listing | {"images": [b"\7" * 32]}))
+        images = {"images": [b"\7" * 32], "image_urls": ["https://mill.example/a"], "image_alts": ["Bag", "Field"]}
+        await shop.server.node.execute(AddListing("a/b", listing | images))
         await shop.server.node.execute(UpdateProducts(["a/b"], "unpublish"))
-        patched = await shop.json("PATCH /products/a%2Fb", {"price_minor": 320, "brand": None})
+        patched = await shop.json("PATCH /products/a%2Fb", {"price_minor": 320, "brand": None, "image_urls": None})
         replaced = await shop.json("PUT /products/a%2Fb", {"title": "Rye"})
+        assert (await shop.server.node.execute(GetInventoryItem("a/b"))).listing["image_alts"] == ["Bag"]
         misspelled = await shop.call("PATCH /products/a%2Fb", {"price": 1})
         untitled = await shop.call("PUT /products/a%2Fb", {"brand": "Mill"})
     assert patched["listing"] == {"title": "Oats", "price_minor": 320, "currency": "EUR", "price_tiers": [[10, 250]]}
@@ -157,13 +159,13 @@ async def test_python_client_takes_an_order_from_acceptance_to_refund(market: Or
         assert b"<CreditNote" in client.download_invoice(credit_note, "ubl")
 
     def manage_products(client: AdminClient) -> None:
-        for number in range(51):
+        for number in range(26):
             client.put_product(f"n{number:02}", schemas.ListingFields(title="Nail"))
         client.delete_product("n00")
         assert client.update_product("n01", schemas.ListingFields(brand="Forge")).listing.title == "Nail"
         assert [product.sku for product in client.list_products()] == [
             "flour",
-            *(f"n{n:02}" for n in range(1, 51)),
+            *(f"n{n:02}" for n in range(1, 26)),
             "salt",
         ]
         client.set_stock("n01", 4)
