@@ -54,9 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "rooms": room_operations.list_rooms(tx, node.context, ListRooms()).rooms,
                 "submitted": form,
                 "selected_ids": goal_room_forms.parse_invitees(form),
-                "member_choices": goal_room_forms.list_member_choices(
-                    catalog, node.context, node.context.member_id.hex()
-                ),
+                "member_choices": goal_room_forms.list_member_choices(catalog, node.context.member_id.hex()),
                 "error_message": error_message,
                 "calendar_path": calendar.get_calendar_path(tx, node.context),
                 "guests": guests,

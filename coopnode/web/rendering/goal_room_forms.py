@@ -137,13 +137,9 @@ def parse_invitees(form: Form) -> list[str]:
     return list(dict.fromkeys(line.strip() for line in form.get("invite", "").split("\n") if line.strip()))
 
 
-def list_member_choices(catalog: CatalogReader, context: NodeContext, *excluded: str) -> Sequence[tuple[str, str]]:
-    """Return (name, ID) pairs of the co-op's members, sorted by name."""
-    membership = context.membership
-    choices = [
-        (catalog.get_member_name(member_id), member_id.hex())
-        for member_id in (membership.roster.current if membership else ())
-    ]
+def list_member_choices(catalog: CatalogReader, *excluded: str) -> Sequence[tuple[str, str]]:
+    """Return (name, ID) pairs of the members that this site shows, sorted by name."""
+    choices = [(catalog.get_member_name(member_id), member_id.hex()) for member_id in catalog.list_member_ids()]
     return sorted(
         (choice for choice in choices if choice[1] not in excluded),
         key=lambda choice: (choice[0].casefold(), choice[1]),
@@ -236,7 +232,7 @@ def build_room_context(
         "submitted": form,
         "error_message": error_message,
         "active_participants": active,
-        "member_choices": list_member_choices(catalog, context, *active_members),
+        "member_choices": list_member_choices(catalog, *active_members),
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(guest_party) if guest_token else "",
         "is_public": bool(context.config.public_url),

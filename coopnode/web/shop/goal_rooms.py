@@ -60,7 +60,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             return {
                 "submitted": form,
                 "selected_ids": goal_room_forms.parse_invitees(form),
-                "member_choices": goal_room_forms.list_member_choices(catalog, node.context),
+                "member_choices": goal_room_forms.list_member_choices(catalog),
                 "is_open": checkout.accepts_guests,
                 "can_send_email": can_send_email(node),
                 "error_message": error_message,

@@ -69,7 +69,7 @@ def test_erasure_leaves_nothing_in_any_data_directory(rooms: RoomEnvironment, re
         rooms.post.execute("bakery", rpc(EraseRoomGuest), room="draughty", guest="gil")
     elif requester == "operator by address":
         erased = rooms.post.execute("bakery", rpc(EraseGuestData), email="GIL@quibble.example")
-        assert erased == {"checkouts": 0, "rooms": 1}
+        assert erased == {"checkouts": 0, "rooms": 1, "reports": 0}
     assert list_nodes_with_traces(rooms) == (list(NAMES) if requester == "nobody" else [])
 
 

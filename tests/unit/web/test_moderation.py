@@ -221,11 +221,20 @@ async def test_hiding_empties_a_running_site_and_can_be_undone(market: InMemoryC
     assert {"GET /rfqs", "GET /api/v1/members", f"GET /shop/{bert}/corner"} <= find_leaks(before, MEMBER_MARKER)
     assert find_leaks(hidden, LISTING_MARKER) == find_leaks(hidden, MEMBER_MARKER) == set()
     assert not [
-        path for path in ("/members", "/sitemap.xml", "/sitemap/pages.xml") if bert.encode() in hidden[f"GET {path}"]
+        path
+        for path in ("/members", "/goal", "/sitemap.xml", "/sitemap/pages.xml")
+        if bert.encode() in hidden[f"GET {path}"]
     ]
 
 
-@pytest.mark.parametrize("decision", ["hidden listing", "held listing", "held member", "suspended member"])
+@pytest.mark.parametrize(
+    "decision",
+    [
+        "hidden listing",
+        "suspended member",
+        *(pytest.param(f"held {name}", marks=pytest.mark.long) for name in ("listing", "member")),
+    ],
+)
 async def test_no_public_route_shows_what_is_moderated(market: InMemoryCoop, decision: str) -> None:
     stock_all_pages(market)
     bert, is_listing = market["bert"].member_id.hex(), decision.endswith("listing")
