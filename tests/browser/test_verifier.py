@@ -91,7 +91,8 @@ async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop,
 
     await page.get_by_role("button", name="The IDs match").click()
     await expect_verdict(page, "Listing verified")
-    assert await visible_text(page, "#offer") == "Rye bread\n4.20 EUR\nAnna's Bakery · 12 in stock, updated just now"
+    seller = f"Anna's Bakery, member {seller_id(coop)[:12]}"
+    assert await visible_text(page, "#offer") == f"Rye bread\n4.20 EUR\n{seller} · 12 in stock, updated just now"
     checks = await visible_text(page, "#checks")
     assert "Anna's Bakery signed this price: 4.20 EUR." in checks
     assert "is a member of the co-op in good standing, as of " in checks

@@ -16,7 +16,6 @@ SELF_CHECKING_TESTS = {
     "test_blocked_client_never_reaches_the_backlog",
     "test_client_connects_to_loopback_only_if_allowed",
     "test_compressed_request_body_is_rejected_unread",
-    "test_confusable_names_compare_equal",
     "test_contact_cannot_make_public_node_dial_loopback",
     "test_credentials_do_not_follow_cross_origin_redirect",
     "test_distant_cell_cannot_exhaust_memory",

@@ -141,18 +141,22 @@ export function buildGenesisEntries(genesis) {
     const { key, epoch, id } = founderStatements[index];
     return [concatBytes(encodeUtf8("member/"), founder), ["active", key, epoch, id, null, 0, timeMs, 0, 0, timeMs]];
   });
+  const names = (genesis.names ?? []).map((name, index) => [
+    concatBytes(encodeUtf8("name/"), founders[index]),
+    [[name, 0, timeMs]],
+  ]);
   const parameters = Array.from(genesis.policy, ([name, value]) => [encodeUtf8(`policy/${name}`), [value, 0, timeMs]]);
   const pollRules = Object.entries(DEFAULT_POLL_RULES).map(([name, defaultRule]) => [
     encodeUtf8(`charter/${name}`),
     genesis.charter.get(name) ?? defaultRule,
   ]);
   const tellers = [encodeUtf8("tellers"), [0, getInitialTellers(genesis), [], 0]];
-  return [...members, tellers, ...parameters, ...pollRules]
+  return [...members, ...names, tellers, ...parameters, ...pollRules]
     .map(([key, value]) => [key, encode(value)])
     .sort(([left], [right]) => compareBytes(left, right));
 }
 
-const PUBLIC_KEY = /^(tellers|member|policy|charter|office|outcome|attested|invitation)(\/|$)/;
+const PUBLIC_KEY = /^(tellers|member|name|policy|charter|office|outcome|attested|invitation)(\/|$)/;
 
 /** Return whether the value of the state entry with this key is public (10.17). */
 export function isPublicKey(key) {
