@@ -115,7 +115,7 @@ def create_session(
 
 
 def find_session(tx: Transaction, token: str, now_ms: int) -> UserSession | None:
-    """Return the unexpired session for a token, or None. The user is read anew, so changes apply at once."""
+    """Return the unexpired session for a token, or None. The user is read each time, so changes apply at once."""
     session = tx.sessions.get(_hash_token(token)) if token else None
     if session is None or is_expired(session, now_ms):
         return None
