@@ -69,7 +69,7 @@ class SettingsService:
         if name in self.overridden:
             return Message("This is set by an option of `coopnode run`.")
         if editor is SettingEditor.TERMINAL:
-            return Message("For security, this can be changed only with `coopnode config set {name}`.", name=name)
+            return Message("For security, only `coopnode config set` can change this.")
         return None
 
     def save(self, values: Mapping[str, SettingValue]) -> None:

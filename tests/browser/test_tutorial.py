@@ -110,7 +110,7 @@ async def import_products(owner: Person, file: str) -> None:
 
 async def prepare_to_sell(seller: Person) -> None:
     await seller.navigate("Dashboard")
-    await seller.click("Set up shipping or pickup")
+    await seller.click("Set up shipping")
     await seller.fill({"Shipping method": "Parcel", "Shipping rate": "4.90"})
     await seller.click("Save")
     await seller.navigate("Dashboard")
