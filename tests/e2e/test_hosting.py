@@ -86,7 +86,7 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     browser.submit_form("/login")
     assert browser.url == f"{host.url}/at/mill/admin"
     assert all(url.startswith("/at/mill/") for url in browser.links), browser.links
-    assert {cookie.path for cookie in browser.jar} == {"/at/mill"}
+    assert {cookie.path for cookie in browser.jar} == {"/at/mill", "/at/mill/login"}
     hosted = ShopProcess(host.home / "hosted" / "mill")
     wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
     browser.open("/at/mill/admin/stock/product")

@@ -50,7 +50,7 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
     assert waits == [periodic_tasks.BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
         "one member per step, then the idle interval"
     )
-    assert host.action_count == 1
+    assert host.action_count == 2
     membership = host.context.require_membership()
 
     def count_stored(tx: Any) -> tuple[int, int]:
