@@ -1,6 +1,6 @@
 """Builds, signs and reschedules webhook deliveries as in Standard Webhooks 1.0 (https://www.standardwebhooks.com).
 
-An order is loaded anew for each attempt. A late retry therefore never carries an older state than an earlier delivery,
+An order is loaded again for each attempt. A late retry therefore never carries an older state than an earlier delivery,
 nor customer data that has been erased since the event.
 """
 

@@ -115,7 +115,7 @@ async def test_retries_back_off_survive_a_restart_and_end(market: OrderEnvironme
             delays_s.append((delivery.next_attempt_ms - node.context.env.now_ms()) // 1_000)
             market.net.clock.tick(minutes=delays_s[-1] / 60)
             (delivery,) = await wait_for_attempts(node, len(delays_s) + 1)
-            verify(secret, inbox.received[-1])  # signed anew
+            verify(secret, inbox.received[-1])  # signed again
         assert delays_s == [5, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400]  # from the specification
         assert (delivery.status, delivery.error) == ("failed", "Status 500.")
         assert (await node.execute(ListWebhooks())).endpoints[0].failed_count == 1
