@@ -19,6 +19,8 @@ async def test_api_conforms_to_openapi_schema(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 async def test_admin_api_conforms_to_openapi_schema(tmp_path: Path) -> None:
-    code, report = await fuzz_admin_api(tmp_path, "--phases", "fuzzing", "--max-examples", "3")
+    """A sample; `make fuzz-api` also covers the operations on a single order."""
+    options = ("--phases", "fuzzing", "--max-examples", "3", "--exclude-path-regex", "/orders/")
+    code, report = await fuzz_admin_api(tmp_path, *options)
     assert code == 0, report
-    assert f"{len(ADMIN_ENDPOINTS)} selected" in report
+    assert f"{sum('/orders/' not in endpoint.path for endpoint in ADMIN_ENDPOINTS)} selected" in report
