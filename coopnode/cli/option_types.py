@@ -10,7 +10,7 @@ from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError
 
 
-class _CodeType(click.ParamType[str]):
+class _CodeType(click.ParamType):  # type: ignore[type-arg]  # generic only in the latest click
     def __init__(self, name: str, parse: Callable[[str], str]) -> None:
         self.name, self._parse = name, parse
 
