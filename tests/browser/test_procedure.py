@@ -35,7 +35,8 @@ async def reload_and_check(page: Page, name: str) -> None:
 async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
     await log_in(page, shop)
     await page.goto(f"{shop.url}/admin/propose?kind=spend")
-    for label, text in (("Title", "A van"), ("Amount", "900"), ("Currency", "EUR"), ("Recipient or purpose", "Van")):
+    await page.get_by_label("Currency").select_option("EUR")
+    for label, text in (("Title", "A van"), ("Amount", "900"), ("Recipient or purpose", "Van")):
         await page.get_by_label(label).fill(text)
     await page.get_by_label("Member who receives").select_option(label="Bert's Household")
     await page.get_by_text("Voting settings").click()

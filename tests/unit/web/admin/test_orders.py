@@ -40,9 +40,10 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 @pytest.fixture
 async def orders(market: OrderEnvironment) -> list[str]:
     """One order that awaits Anna's acceptance, and one that she has accepted."""
-    order_ids = [market.buy(), market.buy(("flour", 4))]
-    market.send_event("anna", order_ids[1], "accept")
-    return order_ids
+    accepted = market.buy(("flour", 4))
+    market.send_event("anna", accepted, "accept")
+    market.net.clock.tick()  # orders from the same millisecond are sorted by their random IDs
+    return [market.buy(), accepted]
 
 
 @pytest.fixture
