@@ -143,7 +143,18 @@ def make_populated_coop() -> CoopHarness:
 def test_populated_coop_has_lines_of_every_kind() -> None:
     state = make_populated_coop().state
     kinds = {key.split(b"/")[0].decode() for key, _ in state.rows()}
-    assert kinds == {"member", "tellers", "policy", "charter", "office", "attested", "invitation", "poll", "outcome"}
+    assert kinds == {
+        "member",
+        "name",
+        "tellers",
+        "policy",
+        "charter",
+        "office",
+        "attested",
+        "invitation",
+        "poll",
+        "outcome",
+    }
     assert len(state.rows()) == len({key for key, _ in state.rows()}) > 40
 
 
