@@ -107,8 +107,8 @@ def _make_component(kind: str, name: str, version: str, license_name: str) -> di
 
 def write_page() -> None:
     """Regenerate the dependencies page from the lock file and the installed packages' metadata."""
-    required_by: dict[str, set[str]] = {}
-    for package in ("coopnode", *(package.name for package in read_lock_file())):
+    required_by = {name: {"coopnode"} for name in read_requirements()}  # the installed metadata may be outdated
+    for package in (package.name for package in read_lock_file()):
         for dependency in _iter_requirements(package):
             required_by.setdefault(dependency, set()).add(package)
     rows = [

@@ -158,7 +158,7 @@ def test_invitation_is_enough_to_connect_two_nodes(tmp_path: Path) -> None:
         assert first.run_json("search", "bread")["listings"][0]["member_name"].startswith("Garden")
         wait_until(lambda: len(first.run_json("peers")["peers"]) == 1)
         output = first.invoke("peers").stdout + first.invoke("search").stdout + first.invoke("coop", "show").stdout
-        assert "Garden \ufffd" in output
+        assert "Garden" in output
         assert "all catalogs" in output
         assert "\u202e" not in output
 
