@@ -105,7 +105,7 @@ async def log_in(page: Page, shop: RunningNode) -> None:
     link = await shop.node.write(admin_sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
     await page.get_by_role("button", name="Log in on this browser").click()
-    await expect(page.get_by_role("heading", name="Anna's Lamps")).to_be_visible()
+    await expect(page.get_by_role("heading", name="Dashboard")).to_be_visible()
 
 
 async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNode) -> None:
