@@ -159,6 +159,8 @@ class SetupWizard:
         form, errors = await read_form(request), FormErrors()
         csrf.check_csrf_token(self._get_session(request), form)
         async with self._lock:
+            if not self._is_authorized(request):  # a client can hold back the body until the setup has moved
+                return self._refuse(request)
             if self._finished is not None or step not in OPEN_STEPS[self._draft.next_step]:
                 return see_other(PATH) if self._finished is None else self._finished(request)
             with errors.catch():

@@ -163,6 +163,22 @@ async def test_only_the_browser_with_the_latest_link_gets_in(home: DataDirectory
         assert "moved to another browser" in owner.text
 
 
+async def test_replaced_browser_cannot_finish_its_request(home: DataDirectory) -> None:
+    async with run_wizard(home) as thief, create_client() as client:
+        await thief.open_link()
+        (form_token,) = set(re.findall(r'name="form" value="(\w+)"', thief.text))
+
+        async def send_slowly() -> AsyncIterator[bytes]:
+            yield f"form={form_token}&username=thief&".encode()
+            await thief.get("/setup")  # gives the wizard time to check the first request's cookie
+            await WizardBrowser(thief.builder, thief.url, client).open_link()
+            yield f"password={PASSWORD}".encode()
+
+        headers = {"Content-Type": "application/x-www-form-urlencoded"}
+        async with thief.client.post(f"{thief.url}/setup/account", data=send_slowly(), headers=headers) as response:
+            assert (response.status, thief.builder.draft.owner) == (403, None)
+
+
 async def test_invalid_entries_are_kept_with_a_message_beside_each(home: DataDirectory) -> None:
     async with run_wizard(home) as wizard:
         await wizard.open_link()
