@@ -23,12 +23,13 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
     candidates = list(members)
     if len(query) == 2 * MEMBER_ID_BYTES and any(member_id.hex() == query for member_id, _ in candidates):
         return bytes.fromhex(query)
-    exact = [member_id for member_id, name in candidates if name.casefold() == query]
+    is_exact = any(name.casefold() == query for _, name in candidates)
     id_prefix = (query,) if len(query) >= MIN_ID_PREFIX_LENGTH else ()
-    matches = exact or [
+    matches = [
         member_id
         for member_id, name in candidates
-        if query and (name.casefold().startswith(query) or member_id.hex().startswith(id_prefix))
+        if (name.casefold() == query if is_exact else query and name.casefold().startswith(query))
+        or member_id.hex().startswith(id_prefix)  # or a member could take another's short ID as their name
     ]
     if len(matches) == 1:
         return matches[0]

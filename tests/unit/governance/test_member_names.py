@@ -50,6 +50,11 @@ def test_ambiguous_or_unknown_name_is_rejected() -> None:
         resolve_member("x", [(bytes([index]) * 20, f"x{index}") for index in range(8)], "the list")
 
 
+def test_name_cannot_capture_another_members_short_id() -> None:
+    with pytest.raises(InvalidInputError, match="matches Bert"):
+        resolve_member("121212121212", [*MEMBERS, (bytes(20), "121212121212")], "the list")
+
+
 def test_imitated_name_is_replaced_and_its_holder_warned(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora")
     force_rename(net, "bert", "\u0410NNA.")
