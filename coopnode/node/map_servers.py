@@ -36,6 +36,10 @@ class MapServerError(Exception):
     """A geocoding, tile or routing server is unreachable, busy or has answered with an error."""
 
 
+class MapResourceMissingError(MapServerError):
+    """The server works, but has nothing at this URL."""
+
+
 async def fetch(url: URL) -> bytes:
     """Return the body of a successful GET request. Raises MapServerError."""
     headers = {"User-Agent": f"coopnode/{__version__}", "Accept-Encoding": "identity"}
@@ -44,6 +48,8 @@ async def fetch(url: URL) -> bytes:
             aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=TIMEOUT_S), headers=headers) as client,
             client.get(url, allow_redirects=False) as response,
         ):
+            if response.status in (204, 404):
+                raise MapResourceMissingError(f"status {response.status}")
             if response.status != 200:
                 raise MapServerError(f"status {response.status}")
             return await read_limited_body(response, MAX_RESPONSE_BYTES)

@@ -65,6 +65,8 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
             if node.context.env.monotonic_ms() >= retry_at_ms:
                 try:
                     return await asyncio.to_thread(resize_image, await map_servers.fetch(URL(url)), 2 * TILE_PX)
+                except map_servers.MapResourceMissingError:
+                    pass  # anyone can ask for a tile outside the server's region, so this must not pause the others
                 except (map_servers.MapServerError, InvalidInputError) as error:
                     log.warning("The map tile server failed: %s", error)
                     retry_at_ms = node.context.env.monotonic_ms() + RETRY_AFTER_MS

@@ -136,6 +136,18 @@ async def test_tiles_are_proxied_and_cached(shop: RunningNode) -> None:
     assert paths == [f"{path.replace('/map/', '/tiles/')}.png" for path in (first, second)], "no retry so soon"
 
 
+async def test_missing_tile_does_not_block_the_others(shop: RunningNode) -> None:
+    async def serve_nothing(request: web.Request) -> web.Response:
+        paths.append(request.path)
+        return web.Response(status=404)
+
+    paths: list[str] = []
+    async with run_canary(serve_nothing) as server:
+        configure(shop, map_tile_url=f"http://127.0.0.1:{server.port}/{{z}}/{{x}}/{{y}}")
+        assert [(await shop.get(f"/map/1/0/{y}")).status for y in (0, 1)] == [503, 503]
+    assert paths == ["/1/0/0", "/1/0/1"]
+
+
 def test_marker_lies_on_its_openstreetmap_tile() -> None:
     """The tile numbers are those of the Brandenburg Gate in the OpenStreetMap wiki: 17/70406/42987."""
     layout = maps.layout_map([MapMarker("Gate", "/gate", 525_162_800, 133_777_100)])
