@@ -120,3 +120,13 @@ class BackupScheduler:
                 context.data_dir, source, self.directory, context.env, context.config.backup_passphrase
             )
         backup.prune_backups(file, context.config.backup_keep)
+        if context.config.max_disk_mb and not context.config.backup_directory:
+            self._prune_to_quota(file)
+
+    def _prune_to_quota(self, newest: Path) -> None:
+        """Delete the oldest backups while the disk quota is exceeded, or a hosted seller could fill the host's disk."""
+        excess_bytes = self._context.data_dir.get_used_bytes() - self._context.config.max_disk_mb * 1_000_000
+        for stored in reversed(self.list_backups()):
+            if excess_bytes > 0 and stored.path != newest:
+                stored.path.unlink(missing_ok=True)
+                excess_bytes -= stored.size_bytes

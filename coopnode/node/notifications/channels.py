@@ -6,7 +6,10 @@ address.
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
+import socket
+from contextlib import suppress
 from dataclasses import dataclass
 from email.message import EmailMessage
 from email.policy import Policy
@@ -22,6 +25,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds.credentials import is_private_host
 from coopnode.node.webhook_dispatcher import WebhookHost
+from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, PolicyResolver
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
 
@@ -104,11 +108,15 @@ class EmailChannel:
     async def send(self, notification: OutgoingNotification) -> None:
         """Send a notification. Raises NotificationDeliveryError."""
         config, server = self._context.config, self._server
+        sock = None
         try:
+            if config.hosting_url and not server.is_local:  # only the host can set a local server
+                sock = await _connect_to_public_address(server)
             await aiosmtplib.send(
                 self.build_email(notification),
                 hostname=server.host,
-                port=server.port,
+                port=None if sock else server.port,
+                sock=sock,
                 username=config.smtp_user or None,
                 password=config.smtp_password or None,
                 use_tls=server.port == SMTPS_PORT,
@@ -124,7 +132,7 @@ class EmailChannel:
             raise NotificationDeliveryError(
                 reason, is_permanent=all(code in PERMANENT_SMTP_CODES for code in codes)
             ) from None
-        except (aiosmtplib.SMTPException, OSError, ValueError) as error:
+        except (aiosmtplib.SMTPException, AddressNotAllowedError, OSError, ValueError) as error:
             detail = f"{type(error).__name__} {getattr(error, 'code', '')}".strip()
             raise NotificationDeliveryError(f"'smtp_server' did not accept the email: {detail}") from None
 
@@ -169,6 +177,18 @@ class SmtpServer:
     def is_local(self) -> bool:
         """Whether the server is on this machine or the local network."""
         return is_private_host(self.host)
+
+
+async def _connect_to_public_address(server: SmtpServer) -> socket.socket:
+    """Connect unless the name leads to the local network, which for a hosted seller is the host's.
+
+    Raises AddressNotAllowedError or OSError.
+    """
+    resolver = PolicyResolver(AddressPolicy(frozenset({AddressKind.PUBLIC})))
+    for address in await resolver.resolve(server.host):
+        with suppress(OSError):
+            return await asyncio.to_thread(socket.create_connection, (address["host"], server.port), SMTP_TIMEOUT_S)
+    raise ConnectionError
 
 
 def parse_smtp_server(config: NodeConfig) -> SmtpServer:

@@ -16,7 +16,7 @@ from coopnode.common import config
 from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.connectivity import report as connectivity
-from coopnode.node.notifications.scheduler import run_notification_scheduler
+from coopnode.node.notifications.scheduler import run_notification_scheduler, send_test_notification
 from coopnode.node.settings import SettingsService, revert_trial
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, wait_until
@@ -94,6 +94,25 @@ async def test_hosted_seller_cannot_use_the_hosts_machine(member: AdminSession, 
     ):
         assert (await member.post_form(f"/admin/settings/{page}", **fields)).status == 400
     assert (await member.post_form("/admin/settings/general", currency="CHF")).status == 303
+
+
+async def test_hosted_sellers_mail_server_must_resolve_to_a_public_address(
+    node: RunningNode, smtp: FakeSmtpServer
+) -> None:
+    context, server = node.node.context, f"127.1:{smtp.port}"
+    context.config = replace(context.config, hosted_by="https://host.example", email="a@b.example", smtp_server=server)
+    (result,) = await send_test_notification(node.node)
+    assert "AddressNotAllowedError" in repr(result)
+
+
+async def test_backups_stay_within_the_disk_quota(coop: LocalCoop, node: RunningNode) -> None:
+    context = node.node.context
+    (context.data_dir.path / "filler").write_bytes(bytes(1_000_000))
+    for quota_mb, count in ((100, 1), (100, 2), (1, 1)):
+        context.config = replace(context.config, backup_passphrase=PASSPHRASE, max_disk_mb=quota_mb)
+        coop.clock.ahead_ms += 2_000
+        await node.node.backups.back_up()
+        assert len(node.node.backups.list_backups()) == count
 
 
 async def test_email_password_is_used_but_never_shown_or_sent_elsewhere(
