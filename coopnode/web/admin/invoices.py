@@ -27,6 +27,7 @@ from coopnode.sales.invoices.rpc_schemas import (
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.web.admin import order_forms
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shop import invoices
@@ -89,7 +90,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
 
         def find_thread_id(tx: Transaction) -> bytes:
-            return order_operations.find_order(tx, order, side).thread_id
+            row = order_operations.find_order(tx, order, side)
+            order_forms.require_read_access(admin, request, row.side)
+            return row.thread_id
 
         return await invoices.render_document(
             admin.node, admin.cache, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER

@@ -6,6 +6,8 @@ therefore never shipped, returned or canceled by accident.
 
 from __future__ import annotations
 
+from aiohttp import web
+
 from coopnode.accounts.permissions import Permission
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError
@@ -13,7 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.web.admin.auth import Form
+from coopnode.web.admin.auth import AdminAuth, Form
 
 QUANTITY_PREFIX = "quantity"
 """Followed by the line number, names the quantity field of an order line."""
@@ -36,6 +38,12 @@ def get_required_permission(side: str, action: str) -> Permission:
     if side != OrderSide.SELLER:
         return Permission.PURCHASING_WRITE
     return _SELLER_PERMISSIONS.get(action, Permission.ORDERS_WRITE)
+
+
+def require_read_access(admin: AdminAuth, request: web.Request, side: str) -> None:
+    """End the request with 403 if the orders on *side* are purchases and the user may read only sales."""
+    if side == OrderSide.BUYER:
+        admin.require(request, Permission.PURCHASING_READ)
 
 
 def parse_event_data(form: Form) -> Json:

@@ -73,6 +73,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         side = form.get("side") or _get_side(request)
         order = await admin.node.execute(GetOrder(request.match_info["order"], side))
+        order_forms.require_read_access(admin, request, order.side)
         replies = (await admin.node.execute(ListSavedReplies())).replies
         selected = next((reply.text for reply in replies if reply.name == request.query.get("reply")), "")
         method = order.shipping_method
@@ -139,6 +140,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Takes the list's filters and `accounting`."""
         filters, offset = await _parse_filters(admin, request), 0
+        if "accounting" in request.query:
+            admin.require(request, Permission.INVOICES_READ)
         headers = {
             "Content-Type": "text/csv; charset=utf-8",
             "Content-Disposition": 'attachment; filename="orders.csv"',
@@ -209,6 +212,7 @@ def _get_side(request: web.Request) -> str:
 
 async def _parse_filters(admin: AdminAuth, request: web.Request) -> ListOrders:
     """Return the order filters from the query string."""
+    order_forms.require_read_access(admin, request, _get_side(request))
     status, days = request.query.get("status") or "placed", request.query.get("days", "")
     return ListOrders(
         side=_get_side(request) or OrderSide.SELLER.value,
