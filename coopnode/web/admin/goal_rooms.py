@@ -48,6 +48,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_list(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
+        guest_key = _get_requested_link(admin, request)
+
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             guests = room_guests.list_guests(tx, node.context, ListRoomGuests()).guests
             return {
@@ -58,7 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "error_message": error_message,
                 "calendar_path": calendar.get_calendar_path(tx, node.context),
                 "guests": guests,
-                "shown_guest": find_guest_link(tx, guests, request.query.get("link", "")),
+                "shown_guest": find_guest_link(tx, guests, guest_key),
             }
 
         return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
@@ -90,7 +92,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_room(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        room, link_seat = request.match_info["room"], request.query.get("link", "")
+        room, link_seat = request.match_info["room"], _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             return goal_room_forms.build_room_context(
@@ -179,3 +181,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link, Permission.PURCHASING_WRITE)
     yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest, Permission.PURCHASING_WRITE)
     yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, Permission.PURCHASING_WRITE)
+
+
+def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:
+    """Return which guest's private link to show. Whoever has it can act as that guest, so it needs write access."""
+    if link := request.query.get("link", ""):
+        admin.require(request, Permission.PURCHASING_WRITE)
+    return link

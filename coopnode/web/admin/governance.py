@@ -146,7 +146,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def submit_proposal(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal."""
-        if form.get("payee"):
+        if form.get("payee") or form.get("claim"):  # where money goes, or whose key speaks for a member
             admin.require_fresh(request)
         applications = (await admin.node.execute(ListApplications())).applications
 

@@ -158,7 +158,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]:
     async def back_up(_request: web.Request, _form: Form) -> web.StreamResponse:
-        """Create a backup now. The page shows why if it fails."""
+        """Create a backup now, which can delete the oldest one. The page shows why if it fails."""
         await admin.node.backups.back_up()
         return see_other(path) if admin.node.backups.failure else see_other(path, done="backup_created")
 
@@ -170,7 +170,7 @@ def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]
             file, headers={hdrs.CONTENT_TYPE: "application/octet-stream", hdrs.CONTENT_DISPOSITION: disposition}
         )
 
-    yield admin.form_route(f"{path}/create", back_up, Permission.SECURITY_WRITE)
+    yield admin.form_route(f"{path}/create", back_up, Permission.SECURITY_WRITE, fresh=True)
     yield admin.form_route(f"{path}/download", download_backup, Permission.SECURITY_WRITE, fresh=True)
 
 

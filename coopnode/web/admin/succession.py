@@ -50,6 +50,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def move(request: web.Request, form: Form) -> web.StreamResponse:
         """Found a successor, or join the one in `invitation`, and restart the node."""
+        admin.require(request, Permission.SECURITY_WRITE)  # as for any other way of leaving the co-op
+        admin.require_fresh(request)
         try:
             if form.get("confirm") != "1":
                 raise InvalidInputError("Confirm that you want to leave this co-op.")
@@ -80,6 +82,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return web.Response(body=record.data, headers={"Content-Disposition": disposition})
 
     yield admin.page_route(PATH, show_page, Permission.GOVERNANCE_READ)
-    yield admin.form_route(PATH, move, Permission.GOVERNANCE_VOTE, fresh=True)
+    yield admin.form_route(PATH, move, Permission.GOVERNANCE_VOTE)
     yield admin.form_route(f"{PATH}/invite", invite, Permission.GOVERNANCE_VOTE)
     yield admin.page_route(f"{PATH}/record", download_record, Permission.GOVERNANCE_READ)

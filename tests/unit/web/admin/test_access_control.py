@@ -15,7 +15,9 @@ from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser
 from coopnode.web.app import create_app
 from coopnode.web.middleware import admin_sessions
+from tests.unit.sales.order_environment import create_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession
+from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
 
 USERS = {
@@ -85,7 +87,7 @@ ACCESS = {
     "/admin/membership/leave": ("", "O!"),
     "/admin/coop": (ALL, "V"),
     "/admin/invitations": ("V", "V"),
-    "/admin/successor": ("OMV", "V!"),
+    "/admin/successor": ("OMV", ""),  # moving needs an owner with the right to vote; see test_users.py
     "/admin/successor/invite": ("", "V"),
     "/admin/moderation": ("OM", "OM"),
     "/admin/moderation/hold": ("", "V"),
@@ -108,7 +110,6 @@ ACCESS = {
     "/admin/settings/confirm": ("", "O"),
     "/admin/settings/email/test": ("", "O"),
     "/admin/settings/address/test": ("", "O"),
-    "/admin/settings/backups/create": ("", "O"),
     "/admin/move": ("O", "O!"),
     "/admin/tokens": ("O", "O!"),
     "/admin/tokens/revoke": ("", "O"),
@@ -188,3 +189,17 @@ async def test_every_admin_route_admits_only_its_roles(node: RunningNode) -> Non
         if actual != expected or 500 in statuses:
             mismatches.append(f"{method} {pattern}: expected {expected}, admitted {actual} with {statuses}")
     assert not mismatches, "\n".join(mismatches)
+
+
+async def test_fulfillment_sees_neither_purchases_nor_the_accounting_export(tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    order = f"/admin/orders/{market.buy()}"
+    paths = (order, f"{order}/order", "/admin/orders?side=buyer")
+    exports = ("/admin/orders/export?side=buyer", "/admin/orders/export?accounting=1")
+    async with serve_member(market.net, "bert") as node:
+        for role, status in ((Role.FULFILLMENT, 403), (Role.ACCOUNTANT, 200)):
+            await node.node.execute(AddUser(role, role))
+            session = await start_session(node, role)
+            for path in (*paths, *exports):
+                assert (await session.get(path)).status == status, (role, path)
+    market.net.close()

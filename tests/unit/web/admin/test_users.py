@@ -345,6 +345,26 @@ def test_order_actions_need_their_own_permission(side: str, action: str, permiss
     assert get_required_permission(side, action) == permission
 
 
+async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:
+    await node.node.execute(AddUser("ben", Role.MANAGER, can_vote=True))
+    ben, owner = await start_session(node, "ben", is_fresh=True), await start_session(node, "owner")
+    assert is_denied(await ben.post_form("/admin/successor", confirm="1"))
+    assert is_confirmation(await owner.post_form("/admin/successor", confirm="1"))
+
+
+async def test_stolen_session_cannot_propose_to_replace_a_key(node: RunningNode) -> None:
+    thief = await start_session(node, "")
+    assert is_confirmation(await thief.post_form("/admin/propose", kind="rekey", title="New key", claim="abc"))
+
+
+async def test_read_access_does_not_reveal_a_guests_private_link(node: RunningNode) -> None:
+    await node.node.execute(AddUser("ida", Role.ACCOUNTANT))
+    ida = await start_session(node, "ida")
+    assert (await ida.get("/admin/rooms")).status == 200
+    assert is_denied(await ida.get("/admin/rooms?link=abcd-1"))
+    assert is_denied(await ida.get("/admin/rooms/abcd?link=1"))
+
+
 async def test_public_pages_offer_only_what_the_user_may_do(node: RunningNode) -> None:
     proposal = await node.perform(rpc(CreateProposal), title="Open on Sundays?")
     await node.node.execute(AddUser("ben", Role.MANAGER))
