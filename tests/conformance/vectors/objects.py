@@ -789,6 +789,7 @@ def build_record_vectors() -> list[Vector]:
         "min_quantity": 1,
         "mpn": "A-1",
         "pack_milli": 1500,
+        "image_alts": ["A round loaf", ""],
         "image_urls": ["https://anna.example/1.jpg"],
         "images": [make_bytes("image", 32)],
         "price_minor": 450,
