@@ -162,13 +162,17 @@ class InventoryTable:
     def _index(
         self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
     ) -> None:
-        for sql, rows in (
-            (_SAVE_LISTING, [_to_listing_row(key, value, is_published=True) for key, value in listings]),
-            (_SAVE_STOCK, [_to_stock_row(key, value) for key, value in stock if key.endswith(b"\0")]),
-        ):
+        listing_rows = [_to_listing_row(key, value, is_published=True) for key, value in listings]
+        stock_rows = [_to_stock_row(key, value) for key, value in stock if key.endswith(b"\0")]
+        for sql, rows in ((_SAVE_LISTING, listing_rows), (_SAVE_STOCK, stock_rows)):
             if rows:
                 self._db.executemany(sql, {row[0]: row for row in rows}.values())
-                self._db.execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
+        # Deleting by SKU avoids a scan of all products without stock information.
+        emptied = [row[:1] for row in listing_rows if row[1:] == _NO_LISTING]
+        emptied += [(sku,) for sku, quantity_milli in stock_rows if quantity_milli == _UNKNOWN_MILLI]
+        if emptied:
+            sql = "DELETE FROM inventory_index WHERE sku = ? AND has_listing = 0 AND quantity_milli + 0 = -1"
+            self._db.executemany(sql, emptied)
 
 
 def _decode(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
