@@ -1,0 +1,83 @@
+"""Scans a node's files and logs for what a guest typed, after erasing their checkout, report and room."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from coopnode.integrations.rpc_schemas import AddApiToken, AddWebhook
+from coopnode.node.notifications import orders as order_notifications
+from coopnode.node.notifications.channels import WebhookChannel
+from coopnode.sales.orders.rpc_schemas import ListOrders
+from coopnode.storage import Transaction
+from tests.support.webhooks import WebhookInbox, inbox
+from tests.unit.integrations.shop import ApiShop
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.guest_browser import GuestBrowser, member_ids
+from tests.unit.web.harness import RunningNode, running_node, wait_until
+from tests.unit.web.test_moderation import REPORT
+
+__all__ = ["inbox"]
+MARK = "zqxj"
+"""Part of everything that the guest types."""
+EMAIL = f"{MARK}@example.org"
+CUSTOMER = {name: f"{name} {MARK}" for name in ("name", "phone", "shipping_street", "shipping_city")}
+USED_TABLES = ("webhook_deliveries", "idempotency_keys", "audit_log", "listing_reports", "notifications")
+
+
+async def act_as_guest(node: RunningNode) -> None:
+    guest, members = GuestBrowser(node), await member_ids(node)
+    await guest.get(f"/search?q={MARK}&near={MARK}")
+    await guest.add_to_cart((members["The Mill"], "w1", 2))
+    assert (await guest.check_out(email=EMAIL, **CUSTOMER)).status == 303
+    typed = {"name": f"Gil {MARK}", "email": EMAIL}
+    report = REPORT | typed | {"member": members["Corner Shop"], "sku": "tin", "explanation": f"Dented {MARK}"}
+    assert (await guest.post("/report", report)).status == 303
+    room = typed | {"goal": f"Warm {MARK}", "invite": members["The Mill"]}
+    assert (await guest.post("/goal", room)).status == 303
+
+
+async def queue_notification_webhooks(node: RunningNode) -> None:
+    channel = WebhookChannel(node.node)
+    for due in await node.node.read(order_notifications.get_due_notifications, node.node.context, "", channel.kind):
+        await channel.send(due)
+
+
+def list_empty_tables(tx: Transaction) -> list[str]:
+    return [table for table in USED_TABLES if not tx.connection.execute(f"SELECT 1 FROM {table}").fetchall()]
+
+
+def list_files_with_traces(directory: Path) -> list[str]:
+    return [path.name for path in directory.rglob("*") if path.is_file() and MARK.encode() in path.read_bytes()]
+
+
+@pytest.mark.on_file
+async def test_erasure_leaves_nothing_in_the_database_index_or_logs(
+    tmp_path: Path, inbox: WebhookInbox, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.DEBUG, "coopnode")
+    coop = create_default_coop(tmp_path)
+    context = coop.shops[0].context
+    async with running_node(coop.shops[0]) as node:
+        context.config = replace(context.config, smtp_server="127.0.0.1:1", email="mill@example.org")
+        await node.node.execute(AddWebhook("erp", inbox.url, ["*"]))
+        api = ApiShop(node, (await node.node.execute(AddApiToken("erp", role="owner"))).secret)
+        await act_as_guest(node)
+        (order,) = (await node.node.execute(ListOrders())).orders
+        await api.json(f"POST /orders/{order.id}/shipments", {}, Idempotency_Key="1")
+        await queue_notification_webhooks(node)
+        await wait_until(lambda: any(MARK.encode() in delivery.body for delivery in inbox.received))
+        assert await node.node.read(list_empty_tables) == []
+        assert list_files_with_traces(context.data_dir.path)
+
+        admin = await log_in_admin(node)
+        assert (await admin.get(f"/admin/orders?q={MARK}")).status == 200
+        assert (await admin.post_form("/admin/guests/erase", email=EMAIL)).status == 303
+        assert (await admin.post_form(f"/admin/orders/{order.id}/erase")).status == 303
+    coop.close()  # empties the journal
+    assert list_files_with_traces(context.data_dir.path) == []
+    assert MARK not in caplog.text
