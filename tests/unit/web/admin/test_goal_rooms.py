@@ -139,7 +139,7 @@ async def test_dashboard_shows_unread_messages_until_viewed(
     assert "new messages" in parse_page(await bakery.get("/admin")).text
     assert "new messages" in parse_page(await bakery.get(ROOMS)).text
     room_page = await bakery.get(f"{ROOMS}/{room}")
-    assert '<a href="/admin" aria-current="page">' in room_page.text
+    assert '<a href="/admin/rooms" aria-current="page">' in room_page.text
     assert "new messages" not in parse_page(await bakery.get("/admin")).text
 
 
