@@ -380,6 +380,8 @@ PRIVATE_FIELDS: dict[str, validation.FieldValidator] = {
     "vat_id": _VAT_ID,
 }
 """Customer data in the erasable private part of a message. All fields are optional."""
+DETACHED_TEXT = "…"
+"""Stands in an event's `text` or `reason` for a text that is in the private part, so that it can be erased."""
 
 
 def parse_event_kind(body: Mapping[str, Any]) -> OrderEventKind:

@@ -209,7 +209,9 @@ def submit_buyer_event(
         placement = order_operations.load_order(mailbox, row.thread_id).placement
         if placement is not None and placement["quote"] == fields["quote"]:  # double submission
             return None, mailbox.post_commit
-    order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, kind, fields)
+    order_operations.send_order_event(
+        mailbox, row.thread_id, OrderSide.BUYER, kind, fields, detach_text=row.side == GUEST_SIDE
+    )
     return None, mailbox.post_commit
 
 

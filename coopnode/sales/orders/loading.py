@@ -16,9 +16,11 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
+
+_CUSTOMER_EVENTS = (events.OrderEventKind.REQUEST_QUOTE, events.OrderEventKind.PLACE_ORDER)
 
 
 def reduce_thread(thread: MessageThread) -> OrderState | None:
@@ -43,9 +45,8 @@ def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
     """Return the order's customer data; {} if there is none or it was erased."""
     customer: dict[str, Any] = {}
     for event in order.history:
-        if event.side is OrderSide.BUYER and event.message.private_hash is not None:
-            stored = mailbox.tx.messages.get(event.message.message_id)
-            customer |= {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
+        if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
+            customer |= _load_private_part(mailbox, event)
     return customer
 
 
@@ -62,3 +63,19 @@ def load_customer_details(mailbox: MessageBox, order: OrderState) -> CustomerDet
 def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:
     """Return the buyer's VAT ID from the order's customer data or else its quote request; "" if there is none."""
     return str(load_customer(mailbox, order).get("vat_id", (order.request or {}).get("vat_id", "")))
+
+
+def load_detached_text(mailbox: MessageBox, event: OrderEvent) -> str:
+    """Return the text in an event's private part, or "" if there is none or it was erased."""
+    if events.DETACHED_TEXT not in (event.message.body.get("text"), event.message.body.get("reason")):
+        return ""
+    text = _load_private_part(mailbox, event).get("text")
+    with suppress(ProtocolError):
+        events.parse_event_kind({"event": events.OrderEventKind.COMMENT.value, "text": text})
+        return str(text)
+    return ""
+
+
+def _load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
+    stored = None if event.message.private_hash is None else mailbox.tx.messages.get(event.message.message_id)
+    return {} if stored is None else messages_module.decode_private_part(event.message, stored.private)

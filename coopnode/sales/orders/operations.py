@@ -292,10 +292,12 @@ def send_order_event(
     *,
     billing: BillingDetails | None = None,
     keep_price: bool = False,
+    detach_text: bool = False,
 ) -> None:
     """Send an order event as the buyer or seller on this node. Raises InvalidInputError if it would be rejected.
 
-    *billing* corrects the buyer's details on an invoice. *keep_price* is as in `SubmitOrderAction`.
+    *billing* corrects the buyer's details on an invoice. *keep_price* is as in `SubmitOrderAction`. With
+    *detach_text*, a message or reason is sent in the erasable private part (orders.md §2.2).
     """
     thread = mailbox.load_thread(thread_id)
     order = load_order(mailbox, thread_id)
@@ -335,8 +337,9 @@ def send_order_event(
             events.parse_event_kind(body)
             if kind is OrderEventKind.REFUND and not keep_price:
                 recording.discount_refund(mailbox, thread_id, order, body)
+            private = _detach_text(body) if detach_text else None
             message = mailbox.send(
-                events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1]
+                events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1], private=private
             )
     except ProtocolError as error:
         raise InvalidInputError(
@@ -361,6 +364,15 @@ def parse_message_id(text: object) -> bytes:
         return bytes.fromhex(str(text))
     except ValueError:
         return b""
+
+
+def _detach_text(body: dict[str, Any]) -> dict[str, str] | None:
+    """Replace an event's text or reason with a placeholder, and return the private part that holds it."""
+    for name in ("text", "reason"):
+        if name in body:
+            text, body[name] = body[name], events.DETACHED_TEXT
+            return {"text": text}
+    return None
 
 
 def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fields: Mapping[str, Any]) -> None:

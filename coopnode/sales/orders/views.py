@@ -143,9 +143,9 @@ def build_order_view(
         invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
         documents=[DocumentRef(kind.value, number) for kind, number in builder.list_documents(order)],
-        dispute=order.dispute,
+        dispute=_load_dispute(mailbox, order),
         customer=loading.load_customer_details(mailbox, order),
-        history=[build_event_view(event, order) for event in order.history],
+        history=[build_event_view(mailbox, event, order) for event in order.history],
         version=get_order_version(order),
         pending_messages=[
             build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
@@ -194,7 +194,7 @@ def build_shipping_option(method: EventBody, total_minor: int, currency: str) ->
     )
 
 
-def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
+def build_event_view(mailbox: MessageBox, event: OrderEvent, order: OrderState) -> OrderEventView:
     """Return the view of one event in an order's history, described in the current locale."""
     return OrderEventView(
         message_id=event.message.message_id.hex(),
@@ -202,11 +202,17 @@ def build_event_view(event: OrderEvent, order: OrderState) -> OrderEventView:
         action=None if event.kind is None else event.kind.value,
         sent_at_ms=event.message.sent_at_ms,
         description=descriptions.describe_event(order, event),
-        text=descriptions.get_event_text(event),
+        text=loading.load_detached_text(mailbox, event) or descriptions.get_event_text(event),
         rejection_reason=None if event.reason is None else event.reason.value,
         rejection_detail=event.detail,
         rejection_description=descriptions.describe_rejection(event.reason),
     )
+
+
+def _load_dispute(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the text of the open dispute, or ""."""
+    disputes = [event for event in order.history if event.kind is OrderEventKind.DISPUTE and event.reason is None]
+    return order.dispute and (loading.load_detached_text(mailbox, disputes[-1]) or order.dispute)
 
 
 def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:

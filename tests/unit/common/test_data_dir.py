@@ -57,7 +57,7 @@ def test_wrong_account_error_names_the_right_account(tmp_path: Path, monkeypatch
 def test_missing_node_error_suggests_init(tmp_path: Path) -> None:
     data_dir = DataDirectory(tmp_path / "nobody")
     assert not data_dir.exists()
-    with pytest.raises(NodeError, match="Create one with: coopnode init"):
+    with pytest.raises(NodeError, match="Set one up with `coopnode run` or `coopnode init`"):
         open_member(data_dir, FakeClock(), "nobody")
     with pytest.raises(NodeError, match=r"Cannot use the data directory .*: No such file"):
         data_dir.lock()

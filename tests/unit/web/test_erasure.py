@@ -11,7 +11,7 @@ import pytest
 from coopnode.integrations.rpc_schemas import AddApiToken, AddWebhook
 from coopnode.node.notifications import orders as order_notifications
 from coopnode.node.notifications.channels import WebhookChannel
-from coopnode.sales.orders.rpc_schemas import ListOrders
+from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.storage import Transaction
 from tests.support.webhooks import WebhookInbox, inbox
 from tests.unit.integrations.shop import ApiShop
@@ -33,7 +33,13 @@ async def act_as_guest(node: RunningNode) -> None:
     guest, members = GuestBrowser(node), await member_ids(node)
     await guest.get(f"/search?q={MARK}&near={MARK}")
     await guest.add_to_cart((members["The Mill"], "w1", 2))
-    assert (await guest.check_out(email=EMAIL, **CUSTOMER)).status == 303
+    order_path = (await guest.check_out(email=EMAIL, **CUSTOMER)).headers["Location"].partition("?")[0]
+    (order,) = (await node.node.execute(ListOrders())).orders
+    for action in ("comment", "dispute"):
+        fields = {"order": order.id, "action": action, "text": f"A {action} {MARK}"}
+        assert (await guest.post(order_path, fields)).status == 303
+    seen = await node.node.execute(GetOrder(order.id, "seller"))
+    assert (seen.history[-2].text, seen.dispute) == (f"A comment {MARK}", f"A dispute {MARK}")
     typed = {"name": f"Gil {MARK}", "email": EMAIL}
     report = REPORT | typed | {"member": members["Corner Shop"], "sku": "tin", "explanation": f"Dented {MARK}"}
     assert (await guest.post("/report", report)).status == 303
