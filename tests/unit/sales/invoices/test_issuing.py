@@ -109,7 +109,7 @@ def test_both_sides_generate_identical_documents(order_env: OrderEnvironment) ->
         ({"tax_free_eu_sales": "goods"}, "require an EU VAT ID"),
         ({"payment_days": 400}, "between 0 and 365 days"),
         ({"prefix": "a b"}, "letters, digits"),
-        ({"country": "Germany"}, "not a country code"),
+        ({"country": "Atlantis"}, "Atlantis"),
         ({"vat_id": "DE123456789"}, "wrong check digit"),
         ({"peppol": "9930:DE123456789"}, "wrong check digit"),
         ({"tax_number": "12/34"}, "not a valid tax number for DE"),

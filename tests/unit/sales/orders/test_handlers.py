@@ -55,6 +55,7 @@ def test_order_shows_the_sellers_next_action(order_env: OrderEnvironment) -> Non
 def test_orders_are_searchable_by_number_customer_member_and_title(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
+    order_env.net.clock.tick()
     order_env.buy(("salt", 1), customer={"name": "Dora"})
     number = order_env.view_order("anna", order)["number"]
     for text, expected_count in (
