@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
-from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
+from coopnode.storage.text_search import MAX_QUERY_CHARS, SEARCH_CONDITION, to_search_pattern
 
 CATEGORY_SEPARATOR = " > "
 DEFAULT_REORDER_POINT_MILLI = 5_000
@@ -210,7 +210,7 @@ def _to_stock_row(key: bytes, value: bytes | None) -> tuple[str, int]:
 
 
 def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
-    values: list[Any] = [to_search_pattern(word) for word in inventory_filter.text.split()]
+    values: list[Any] = [to_search_pattern(word) for word in inventory_filter.text[:MAX_QUERY_CHARS].split()]
     conditions = [*[SEARCH_CONDITION] * len(values), "has_listing = 1"]
     if inventory_filter.is_published is not None:
         conditions.append("is_published = ?")

@@ -102,7 +102,10 @@ def random_value(kind: Any, rng: random.Random) -> Any:
         return rng.choice(list(kind))
     hints = typing.get_type_hints(kind)
     names = [item.name for item in fields(kind)] if is_dataclass(kind) else list(kind._fields)
-    return kind(**{name: random_value(hints[name], rng) for name in names})
+    values = {name: random_value(hints[name], rng) for name in names}
+    if kind is inventory.InventoryFilter:
+        values["stock"] = rng.choice(["", *inventory.STOCK_CONDITIONS])
+    return kind(**values)
 
 
 def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:

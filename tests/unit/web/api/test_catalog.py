@@ -571,7 +571,8 @@ async def test_routes_match_the_documentation(solo_node: RunningNode) -> None:
         if route.resource is not None and route.method not in ("HEAD", "OPTIONS")
     }
     documented_routes = {
-        (method, path) for method, path in re.findall(r"^(?:#+|-) `(GET|POST) ([^`?]+)", api_docs(), re.MULTILINE)
+        (method, path)
+        for method, path in re.findall(r"^(?:#+|-) `(GET|POST|PUT|PATCH|DELETE) ([^`?]+)", api_docs(), re.MULTILINE)
     }
     assert documented_routes == served
 

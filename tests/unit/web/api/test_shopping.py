@@ -50,7 +50,9 @@ async def test_list_matching(shop: RunningNode) -> None:
 
 
 async def test_trip_planning(shop: RunningNode) -> None:
-    request = TripPlanRequest(text=SHOPPING_LIST, near="47.005,8.305", mode="cheapest", departure="2027-03-12T09:00")
+    request = TripPlanRequest(
+        text=SHOPPING_LIST, near="47.005,8.305", mode="cheapest", departure="2027-03-12T09:00", substitutes=True
+    )
     planned = await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
     first = planned.plans[0]
     assert [plan.mode for plan in planned.plans] == ["cheapest", "best", "shortest", "fewest_stops", "delivered"]

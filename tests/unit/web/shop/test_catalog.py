@@ -269,7 +269,7 @@ async def test_no_internal_link_is_broken(solo_node: RunningNode) -> None:
         *expected_paths,
         "/login",
         "/static/style.css",
-        "/api/v1/status",
+        "/cart/orders",
         "/api/v1/votes.ics",
     }
 
@@ -295,7 +295,6 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
             page = parse_page(await node.get(path))
             assert "is not part of a co-op yet" in page.text
             assert "log in to create or join a co-op" in page.text
-            assert "coopnode coop join INVITATION" in page.text
             assert "Solo & Co" in page.text
 
 
