@@ -30,6 +30,8 @@ from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, runni
 
 MAX_PAGE_BYTES = 100_000
 """Maximum uncompressed size of a page with all its resources."""
+MAX_ADMIN_PAGE_BYTES = 150_000
+"""Admin pages have a second stylesheet and a sidebar, and their lists have a form in each row."""
 
 
 LOADED_RESOURCES_JS = """['navigation', 'resource'].flatMap((kind) => performance.getEntriesByType(kind))
@@ -289,12 +291,18 @@ async def test_every_page_is_small_accessible_and_self_contained(
 ) -> None:
     await log_in(page, shop)
     await add_feed(shop, tmp_path / "stock.csv")
+    failures = {}
     for name, path in (await all_page_paths(shop)).items():
         await page.goto(shop.url + path)
         loaded = await page.evaluate(LOADED_RESOURCES_JS)
-        assert all(url.startswith(shop.url) for url, _ in loaded), name
-        assert 0 < sum(weight for _, weight in loaded) < MAX_PAGE_BYTES, name
-        await check_page(page, name)
+        max_bytes = MAX_ADMIN_PAGE_BYTES if path.startswith("/admin") else MAX_PAGE_BYTES
+        try:
+            assert all(url.startswith(shop.url) for url, _ in loaded)
+            assert 0 < sum(weight for _, weight in loaded) < max_bytes
+            await check_page(page, name)
+        except AssertionError as error:  # the test is slow, so it reports all pages at once
+            failures[name] = str(error)
+    assert not failures, "\n".join(f"{name}: {text}" for name, text in failures.items())
 
 
 @pytest.mark.parametrize(("scripted", "says"), [(True, r"\d\d:\d\d$"), (False, " UTC$")])

@@ -144,7 +144,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
 
     await log_in(page, corner)
     await page.goto(f"{corner.url}/admin/orders?status=paid")
-    await page.get_by_role("heading", level=2).get_by_role("link").click()
+    await page.get_by_role("rowheader").get_by_role("link").click()
     await expect(page.get_by_text("cs_test_0")).to_be_visible()
     await check_page(page, "payment-order")
     await page.goto(f"{corner.url}/admin/payments?name=stripe")
