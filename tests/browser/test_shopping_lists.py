@@ -58,8 +58,8 @@ async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, s
     async with phone.expect_download() as saved:
         await phone.get_by_role("button", name="Route (GPX)").click()
     assert (await saved.value).suggested_filename == "shopping.gpx"
-    await phone.get_by_role("button", name=re.compile("fewest stops")).click()
-    await expect(phone.get_by_role("button", name=re.compile("fewest stops"))).to_have_attribute("aria-pressed", "true")
+    await phone.get_by_role("button", name="Delivery only").click()
+    await expect(phone.get_by_role("button", name="Delivery only")).to_have_attribute("aria-pressed", "true")
     await phone.close()
 
 
