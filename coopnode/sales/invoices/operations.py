@@ -36,6 +36,7 @@ from coopnode.sales.invoices.rpc_schemas import (
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings, save_invoice_settings
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import OrderView
+from coopnode.sales.payments.methods import check_transfer_accounts
 from coopnode.storage import Transaction
 
 
@@ -53,6 +54,7 @@ def set_invoice_settings(
 ) -> tuple[InvoiceSettingsView, PostCommit]:
     """Update the given invoice settings."""
     save_invoice_settings(tx, request)
+    check_transfer_accounts(tx, context)
     return get_invoice_settings(tx, context, GetInvoiceSettings()), PostCommit()
 
 

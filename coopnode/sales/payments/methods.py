@@ -102,10 +102,16 @@ def validate_payment_method(
         events.PAYMENT_METHOD(offer, method.kind)
     except ProtocolError as error:
         raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
-    if method.kind == PaymentKind.TRANSFER:  # must outlive the account in the invoice settings
-        account = offer["account"]
-        return replace(method, iban=account["iban"], bic=account.get("bic", ""), account_holder=account["name"])
     return method
+
+
+def check_transfer_accounts(tx: Transaction, context: NodeContext) -> None:
+    """Raise InvalidInputError if a transfer method relies on an account that the invoice settings do not have."""
+    for method in load_payment_methods(tx):
+        if method.kind == PaymentKind.TRANSFER and "account" not in build_offer(tx, context, method):
+            raise InvalidInputError(
+                "The payment method '{name}' uses this IBAN. Give it its own IBAN or remove it first.", name=method.name
+            ).for_field("iban")
 
 
 def is_secure_url(url: str) -> bool:

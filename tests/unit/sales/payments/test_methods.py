@@ -46,6 +46,16 @@ def test_transfer_details_are_shown_at_once_and_survive_a_change(shop: OrderEnvi
     assert (payment["status"], payment["amount_due"]["minor"]) == ("unpaid", 950)
 
 
+def test_transfer_without_an_iban_follows_the_invoice_settings(shop: OrderEnvironment) -> None:
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), iban=IBAN, account_holder="Anna Miller")
+    add_method(shop, "transfer")
+    shop.net.run_operation("anna", rpc(SetInvoiceSettings), iban=OTHER_IBAN, account_holder="Mill Ltd")
+    with pytest.raises(InvalidInputError, match="'transfer' uses this IBAN"):
+        shop.net.run_operation("anna", rpc(SetInvoiceSettings), iban="")
+    payment = shop.view_order("bert", shop.buy(payment_method="transfer"))["payment"]
+    assert payment["account"] == {"name": "Mill Ltd", "iban": OTHER_IBAN, "bic": ""}
+
+
 def test_catalog_announces_methods_in_order_without_their_details(shop: OrderEnvironment) -> None:
     add_method(shop, "transfer", iban=IBAN)
     add_method(shop, "pickup")
