@@ -8,9 +8,11 @@ protocol/spec/consensus.md, section 4.4.
 from __future__ import annotations
 
 import math
+import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from difflib import SequenceMatcher
+from functools import cache, lru_cache
 from itertools import zip_longest
 from typing import NamedTuple
 
@@ -25,6 +27,45 @@ NAME_TAKEN = "name_taken"
 """Error code for a name that is confusable with another member's."""
 MIN_SIMILARITY = 0.8
 MIN_CONTAINED_LENGTH = 5
+_LEGAL_FORMS = (
+    "AG eG eGmbH e.K. e.Kfm. e.Kfr. e.U. e.V. GbR Genossenschaft GesmbH gGmbH GmbH haftungsbeschränkt KG KGaA mbH OHG "
+    "SE UG &Co and-Co und-Co CIC Company and-Company Co-op Co-operative Corp Corporation Inc Incorporated Limited LLC "
+    "LLP LP Ltd PLC Pty Cie et-Cie Coopérative EURL GAEC SA SARL SAS SASU SCIC SCOP SNC AB ApS AS BV Lda Ltda NV Oy "
+    "SL SpA Srl"
+)
+_ARTICLES = "the a an der die das le la les l' el los las il lo de het"
+_WORD_START = re.compile(r"(?<![^\W_])[^\W_]|(?<=[a-z])[A-Z]")
+_MAX_AFFIX_WORDS = 6
+"""Abbreviations such as G.m.b.H. count as one word per letter."""
+
+
+@lru_cache(maxsize=32_768)
+def get_name_keys(name: str) -> frozenset[str]:
+    """Return the skeletons of a name with and without its legal form and leading article.
+
+    Two trading names are confusable if they share a key.
+    """
+    starts = [match.start() for match in _WORD_START.finditer(name)]
+    words = [name[start:end] for start, end in zip_longest(starts, starts[1:])]
+    while count := _count_affix_words(words, _LEGAL_FORMS, at_end=True):
+        del words[-count:]
+    without_suffix = "".join(words)
+    while count := _count_affix_words(words, f"{_ARTICLES} {_LEGAL_FORMS}", at_end=False):
+        del words[:count]
+    return get_skeletons(name) | get_skeletons(without_suffix) | get_skeletons("".join(words))
+
+
+def _count_affix_words(words: list[str], affixes: str, *, at_end: bool) -> int:
+    """Return how many of the first or last words spell one of *affixes*, or 0. At least one word always remains."""
+    for count in range(min(len(words) - 1, _MAX_AFFIX_WORDS), 0, -1):
+        if get_skeletons("".join(words[-count:] if at_end else words[:count])) & _get_affix_skeletons(affixes):
+            return count
+    return 0
+
+
+@cache
+def _get_affix_skeletons(affixes: str) -> frozenset[str]:
+    return frozenset(skeleton for affix in affixes.split() for skeleton in get_skeletons(affix))
 
 
 class NameConflict(NamedTuple):
@@ -58,12 +99,12 @@ class TradingNames:
                 self._add_claim(name, -1, member_id)
 
     def _add_claim(self, name: str, slot: int, member_id: bytes) -> None:
-        for skeleton in get_skeletons(name):
+        for skeleton in get_name_keys(name):
             self._claims[skeleton].append((slot, member_id))
 
     def find_holder(self, name: str, member_id: bytes) -> bytes | None:
         """Return the other member who has had a name confusable with *name* for at least as long as *member_id*."""
-        claims = sorted(claim for skeleton in get_skeletons(name) for claim in self._claims.get(skeleton, ()))
+        claims = sorted(claim for skeleton in get_name_keys(name) for claim in self._claims.get(skeleton, ()))
         own_slot = next((slot for slot, claimant in claims if claimant == member_id), math.inf)
         return next((claimant for slot, claimant in claims if claimant != member_id and slot <= own_slot), None)
 
@@ -93,7 +134,7 @@ class TradingNames:
 
     def list_conflicts(self, member_id: bytes) -> Iterator[NameConflict]:
         """Yield the names of other members that are hidden because they imitate this member."""
-        skeletons = {key for entry in self._state.names.get(member_id, ()) for key in get_skeletons(entry.name)}
+        skeletons = {key for entry in self._state.names.get(member_id, ()) for key in get_name_keys(entry.name)}
         claimants = {claimant for skeleton in skeletons for _, claimant in self._claims.get(skeleton, ())}
         for claimant in sorted(claimants & self._state.names.keys()):
             entry = self._state.names[claimant][-1]
@@ -110,5 +151,5 @@ class TradingNames:
                 matcher.quick_ratio() >= MIN_SIMILARITY and matcher.ratio() >= MIN_SIMILARITY
             )
 
-        similar = (key for key in self._claims if any(is_similar(key, own) for own in get_skeletons(name)))
+        similar = (key for key in self._claims if any(is_similar(key, own) for own in get_name_keys(name)))
         return sorted({claimant for key in similar for _, claimant in self._claims[key]} - {member_id})

@@ -130,6 +130,25 @@ def test_name_from_predecessor_takes_precedence() -> None:
     assert TradingNames(state, {late_id: "Mill"}, state.time_ms).get_name(late_id) == "Mill"
 
 
+@pytest.mark.parametrize(
+    "pattern",
+    ["{} GmbH", "{} G.m.b.H. & Co. KG", "{}, Inc.", "{} (e.K.)", "{}Ltd", "{} \u0410G", "SARL {}", "The {} eG", "L'{}"],
+)
+def test_legal_form_or_article_does_not_distinguish_names(pattern: str) -> None:
+    plain, decorated = "Mill Street Bakery", pattern.format("Mill Street Bakery")
+    for first, second in ((plain, decorated), (decorated, plain), (f"Die {plain} Ltd", decorated)):
+        names, ids = make_names((1, 0, first), (2, 1, second))
+        assert list(map(names.get_name, ids[:2])) == [first, ids[1].hex()[:12]]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"), [("Mont", "Montag"), ("Theo", "O"), ("AG", "SA"), ("Mill GmbH", "Mill Bern GmbH")]
+)
+def test_only_whole_affixes_are_ignored(first: str, second: str) -> None:
+    names, ids = make_names((1, 0, first), (2, 1, second))
+    assert names.get_name(ids[1]) == second
+
+
 def test_bidi_override_cannot_spell_a_name_backwards() -> None:
     names, ids = make_names((1, 0, "Mill"), (2, 1, "\u202elliM"))
     assert names.get_name(ids[1]) == "lliM"
