@@ -73,6 +73,8 @@ T = TypeVar("T")
 log = logging.getLogger(__name__)
 READER_THREADS = 2
 TICK_INTERVAL_S = 5.0
+LOG_TRUNCATION_INTERVAL_MS = 30_000
+"""How long deleted data can remain in the database's files, unless a long read such as a backup is under way."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +120,7 @@ class NodeRuntime:
         self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
         self._incoming: list[_IngestBatch] = []
         self._batch_due = asyncio.Event()
+        self._log_truncation_due_ms = 0
         self._tick_rescheduled = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
         self._address_tasks: set[asyncio.Future[None]] = set()
@@ -453,7 +456,7 @@ class NodeRuntime:
                 pass
             if self.context.membership is None:
                 continue
-            await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
+            await self.run_action(self._process_tick)
             await self._update_scope()
             verified, self.gossiper.verified_addresses = self.gossiper.verified_addresses, []
             rejections = Counter[str]()
@@ -461,6 +464,13 @@ class NodeRuntime:
                 rejections, self._dialer.rejections = self._dialer.rejections, rejections
             if verified or rejections:
                 await self.write(record_dial_results, verified, rejections, self.context.env.now_ms())
+
+    def _process_tick(self, tx: Transaction) -> tuple[None, PostCommit]:
+        # A timer covers every kind of erasure and expiry, so that none has to remember to ask for this.
+        if (now_ms := self.context.env.monotonic_ms()) >= self._log_truncation_due_ms:
+            self._log_truncation_due_ms = now_ms + LOG_TRUNCATION_INTERVAL_MS
+            tx.meta.should_truncate_log = True
+        return None, self.context.process_pending(tx)
 
     def _get_tick_delay_s(self) -> float:
         now_ms = self.context.env.monotonic_ms()

@@ -196,8 +196,8 @@ class Database:
             raise
         if connection.total_changes != changes_before:
             self.version, self.write_error = self.version + 1, ""
-        if self._writer.meta.has_erased_secret:
-            self._writer.meta.has_erased_secret = not self._truncate_log()
+        if self._writer.meta.should_truncate_log:
+            self._writer.meta.should_truncate_log = not self._truncate_log()
         return result
 
     def _truncate_log(self) -> bool:

@@ -10,7 +10,7 @@ class MetaTable:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self.has_erased_secret = False
+        self.should_truncate_log = False
         """Set this to have the old values removed from the write-ahead log after the commit."""
 
     def get(self, name: str) -> bytes | None:

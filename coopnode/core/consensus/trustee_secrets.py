@@ -49,7 +49,7 @@ def erase_unused_secrets(tx: Transaction, state: CoopState, own_id: bytes) -> No
     needed = {poll_id: secret for poll_id, secret in secrets.items() if attempts.get(poll_id) == secret.attempt}
     if len(needed) < len(secrets):
         _save_secrets(tx, needed)
-        tx.meta.has_erased_secret = True
+        tx.meta.should_truncate_log = True
 
 
 def _save_secrets(tx: Transaction, secrets: dict[bytes, TrusteeSecret]) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.integrations.rpc_schemas import AddApiToken, AddWebhook
+from coopnode.node import runtime
 from coopnode.node.notifications import orders as order_notifications
 from coopnode.node.notifications.channels import WebhookChannel
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
@@ -63,8 +64,10 @@ def list_files_with_traces(directory: Path) -> list[str]:
 
 @pytest.mark.on_file
 async def test_erasure_leaves_nothing_in_the_database_index_or_logs(
-    tmp_path: Path, inbox: WebhookInbox, caplog: pytest.LogCaptureFixture
+    tmp_path: Path, inbox: WebhookInbox, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(runtime, "TICK_INTERVAL_S", 0.1)
+    monkeypatch.setattr(runtime, "LOG_TRUNCATION_INTERVAL_MS", 200)
     caplog.set_level(logging.DEBUG, "coopnode")
     coop = create_default_coop(tmp_path)
     context = coop.shops[0].context
@@ -84,6 +87,7 @@ async def test_erasure_leaves_nothing_in_the_database_index_or_logs(
         assert (await admin.get(f"/admin/orders?q={MARK}")).status == 200
         assert (await admin.post_form("/admin/guests/erase", email=EMAIL)).status == 303
         assert (await admin.post_form(f"/admin/orders/{order.id}/erase")).status == 303
-    coop.close()  # empties the journal
+        await wait_until(lambda: not list_files_with_traces(context.data_dir.path))
+    coop.close()
     assert list_files_with_traces(context.data_dir.path) == []
     assert MARK not in caplog.text
