@@ -21,6 +21,7 @@ from coopnode.protocol.goal_rooms.models import (
     RoomParticipant,
 )
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.goal_rooms import RoomSummaryRow
@@ -201,7 +202,9 @@ def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: I
         channels |= {DeliveryChannel.WEB}  # Otherwise an absent guest would get an email for every message.
     for kind in kinds:
         if not notices.has_unseen(room_id, scope, kind):
-            notices.add(room_id, scope, kind.value, mailbox.context.env.now_ms(), channels)
+            now_ms = mailbox.context.env.now_ms()
+            allowed = limit_email(mailbox.tx, EmailTopic.ROOMS, channels, now_ms) if seat == MEMBER_SEAT else channels
+            notices.add(room_id, scope, kind.value, now_ms, allowed)
 
 
 def _classify_change(

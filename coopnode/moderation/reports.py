@@ -32,6 +32,7 @@ from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders.notifications import get_notification_channels
 from coopnode.storage import Transaction
 from coopnode.storage.tables.listing_reports import ReportRow
@@ -93,6 +94,7 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
     report_id, now_ms = context.env.random_bytes(_ID_BYTES), context.env.now_ms()
     if not is_reported(tx, draft.member_id, draft.sku):  # One notification per listing, however many report it.
         channels = get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
+        channels = limit_email(tx, EmailTopic.REPORTS, channels, now_ms)
         tx.notifications.add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
     tx.listing_reports.save(
         ReportRow(

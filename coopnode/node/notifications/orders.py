@@ -14,7 +14,9 @@ from coopnode.node.notifications import goal_rooms, guest_email, moderation
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.sales.guests import email_limits
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
+from coopnode.sales.guests.email_limits import EmailTopic
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
@@ -40,6 +42,8 @@ def get_due_notifications(
             notification = goal_rooms.build_notification(tx, context, notice, url)
         elif notice.side in moderation.REPORT_SCOPES:
             notification = moderation.build_report_notification(tx, context, notice, url)
+        elif notice.side == email_limits.NOTIFICATION_SCOPE:
+            notification = _build_limit_notification(notice, url)
         elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:
             notification = _build_license_notification(context, notice, url)
         else:
@@ -132,3 +136,16 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
         "at_ms": notice.at_ms,
     }
     return OutgoingNotification(str(body["id"]), body, summary)
+
+
+def _build_limit_notification(notice: NotificationRow, url: str) -> OutgoingNotification:
+    """Build the email that says that further emails on a topic are suppressed."""
+    subject, page = {
+        EmailTopic.ROOMS: (_("There is a lot of activity in your goal rooms."), "rooms"),
+        EmailTopic.REPORTS: (_("Many listings have been reported on your site."), "moderation"),
+        EmailTopic.ORDER_MESSAGES: (_("Guests have sent many messages about their orders."), "orders"),
+        EmailTopic.ORDER_UPDATES: (_("Many of your orders have changed."), "orders"),
+    }[EmailTopic(notice.event_kind)]
+    advice = _("You will get no more emails of this kind for up to an hour.")
+    text = f"{subject} {advice}\n\n{_('View details in your dashboard:')} {url}/admin/{page}"
+    return OutgoingNotification(f"{notice.notification_id}.limit", {"text": text}, subject)

@@ -13,6 +13,7 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import email_consent, expiry
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -83,6 +84,9 @@ def queue_order_notifications(
     for event in counterparty_events[processed_count:]:
         if event.reason is None and event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
+            if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
+                topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
+                channels = limit_email(mailbox.tx, topic, channels, now_ms)
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
             notices.add(thread_id, recipient, PROPOSAL_EVENT if event.is_proposal else kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
@@ -93,9 +97,9 @@ def queue_order_notifications(
 def queue_expiry_notification(mailbox: MessageBox, thread_id: bytes) -> None:
     """Notify the seller that an order has expired. The buyer is notified of the events that end it."""
     channels = get_notification_channels(mailbox, is_guest=False, has_email=False)
-    mailbox.tx.notifications.add(
-        thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, mailbox.context.env.now_ms(), channels
-    )
+    now_ms = mailbox.context.env.now_ms()
+    channels = limit_email(mailbox.tx, EmailTopic.ORDER_UPDATES, channels, now_ms)
+    mailbox.tx.notifications.add(thread_id, OrderSide.SELLER.value, EXPIRY_EVENT, now_ms, channels)
 
 
 def get_notification_channels(mailbox: MessageBox, *, is_guest: bool, has_email: bool) -> frozenset[DeliveryChannel]:

@@ -66,11 +66,14 @@ class NotificationTable:
         return row is not None
 
     def list_undelivered(self, channel: DeliveryChannel, since_ms: int, limit: int = 100) -> list[NotificationRow]:
-        """Return the notifications since *since_ms* that have not been delivered through a channel, oldest first."""
+        """Return the notifications since *since_ms* that have not been delivered through a channel, oldest first.
+
+        New orders come before all others, so that a backlog cannot delay them.
+        """
         condition = f"NOT {channel.value} AND at_ms >= ?"
         rows = self._db.execute(
-            f"SELECT id, thread, side, event_kind, at_ms FROM notifications WHERE {condition} ORDER BY at_ms, "
-            "id LIMIT ?",
+            f"SELECT id, thread, side, event_kind, at_ms FROM notifications WHERE {condition} "
+            "ORDER BY event_kind <> 'place_order', at_ms, id LIMIT ?",
             (since_ms, limit),
         )
         return [NotificationRow(*row) for row in rows]

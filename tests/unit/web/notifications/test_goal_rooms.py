@@ -178,3 +178,25 @@ def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None
 @pytest.mark.parametrize("kind", list(RoomNotificationKind))
 def test_every_notification_kind_has_a_message(kind: RoomNotificationKind) -> None:
     assert goal_rooms.describe_update(kind).endswith(".")
+
+
+def test_flood_of_guest_rooms_sends_a_limited_number_of_emails(room_coop: RoomEnvironment) -> None:
+    configure(room_coop, "solar", smtp_server="127.0.0.1:1", email="solar@example.org")
+
+    def open_rooms(count: int) -> list[str]:
+        for _ in range(count):
+            invite = [room_coop.net["solar"].member_id.hex()]
+            room_coop.post.execute("bakery", create_guest_room, title="Spam", name="Gil", invite=invite)
+        return [email.subject for email in due_notifications(room_coop, "solar")]
+
+    invited, limited = "You have been invited to a goal room.", "There is a lot of activity in your goal rooms."
+    assert open_rooms(13) == [*10 * [invited], limited]
+    room_coop.net.clock.tick(minutes=61)
+    assert open_rooms(1) == [*10 * [invited], limited, invited]
+
+    context = room_coop.net["solar"].context
+    email = DeliveryChannel.EMAIL
+    context.database.write(
+        lambda tx: tx.notifications.add(b"order", "seller", "place_order", context.env.now_ms(), frozenset({email}))
+    )
+    assert context.database.read(lambda tx: tx.notifications.list_undelivered(email, 0))[0].thread_id == b"order"
