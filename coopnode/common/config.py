@@ -160,7 +160,9 @@ class NodeConfig:
         "ask",
         SettingSection.ADDRESS,
         Message("Open a port on the router"),
-        Message('Lets other members connect directly. "ask" is off until you answer.'),
+        Message(
+            'Lets other members connect directly. With "ask", the port stays closed until you agree in a terminal.'
+        ),
         choices=("on", "off", "ask"),
     )
     https: str = define_setting(

@@ -58,7 +58,7 @@ def _build_food_preset() -> CharterPreset:
         "criterion_local": "Does this member grow, make or process at least half of what they sell within 100 km?",
         "criterion_sustainable": "Would you buy this member's products, knowing how they are made?",
     }
-    return CharterPreset("food growers, producers and shops that attest each other", DEFAULT_RULES, policy)
+    return CharterPreset("food growers, producers and shops that vouch for each other", DEFAULT_RULES, policy)
 
 
 def _build_distributors_preset() -> CharterPreset:

@@ -21,7 +21,7 @@ from coopnode.governance.members.rpc_schemas import (
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
     "retail": "retailers and consumer co-ops with hundreds of members or more",
-    "food": "food growers, producers and shops that attest each other",
+    "food": "food growers, producers and shops that vouch for each other",
     "distributors": "wholesalers and importers; new members are admitted by vote",
     "fast": "for testing: decisions take seconds; not for real votes",
 }

@@ -7,7 +7,9 @@ import socket
 import ssl
 from http.client import HTTPException
 
+from coopnode.common.config import SETTINGS
 from coopnode.common.i18n import Message
+from coopnode.common.setting_definitions import SettingSection
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import ConnectivityFinding, ConnectivityReport
 from coopnode.node.doctor.network_checks import probe_node
@@ -20,6 +22,10 @@ TESTED_URL_KEY = "tested_public_url"
 
 async def run_address_test(node: NodeRuntime) -> ConnectivityFinding:
     """Test the address and return what this machine saw. What other members saw is in the connectivity report."""
+    if any(SETTINGS[name].section is SettingSection.ADDRESS for name in node.settings.list_pending()):
+        text = Message("The saved address settings are not in use yet, so nothing was tested.")
+        advice = Message("Restart the node, then test again.")
+        return ConnectivityFinding("buyer_access", "restart_needed", "error", text, advice)
     url = node.context.config.public_url
     if not url and (access := (await connectivity.get_report(node)).buyer_access) is not None:
         url = access.url or ""

@@ -114,8 +114,7 @@ def describe_peer_access(access: PeerAccess) -> Iterator[ConnectivityFinding]:
                 )
             )
             advice = Message(
-                'If members join from elsewhere, set port_mapping = "on", or forward a port by hand and set '
-                "host = \"0.0.0.0\" and 'public_url'."
+                "If members join from elsewhere, open a port on the router or enter a public address in the settings."
             )
             yield finding("note", text, advice)
         case "relayed" if len(access.relays) > 1:

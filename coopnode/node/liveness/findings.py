@@ -106,7 +106,9 @@ def describe_rule(reconvene: ReconveneProgress) -> Message:
 
 def _describe_risk(tellers: TellerAvailability, reconvene: ReconveneProgress) -> LivenessFinding:
     if not tellers.missing:
-        text = Message("All {total} tellers must sign, so losing one would stop decisions.", total=tellers.total)
+        text = Message(
+            "Every teller (a node that confirms vote results) is needed: if one goes offline, decisions have to wait."
+        )
         advice = Message("Once four voting members run their nodes, one can be offline.")
         return LivenessFinding("no_spare_teller", "note", text, advice)
     names = _join_names(tellers.missing)

@@ -20,6 +20,7 @@ import aiosmtplib
 from yarl import URL
 
 from coopnode.common.config import NodeConfig
+from coopnode.common.i18n import _
 from coopnode.common.schemas import Json, to_json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -133,8 +134,7 @@ class EmailChannel:
                 reason, is_permanent=all(code in PERMANENT_SMTP_CODES for code in codes)
             ) from None
         except (aiosmtplib.SMTPException, AddressNotAllowedError, OSError, ValueError) as error:
-            detail = f"{type(error).__name__} {getattr(error, 'code', '')}".strip()
-            raise NotificationDeliveryError(f"'smtp_server' did not accept the email: {detail}") from None
+            raise NotificationDeliveryError(_describe_smtp_error(error)) from None
 
     def build_email(self, notification: OutgoingNotification) -> EmailMessage:
         """Build the email for a notification."""
@@ -204,3 +204,14 @@ def get_configured_channels(node: WebhookHost) -> list[NotificationChannel]:
     if context.config.smtp_server and context.config.email:
         channels.append(EmailChannel(context))
     return channels
+
+
+def _describe_smtp_error(error: Exception) -> str:
+    """Say what to check. The server's reply is left out because it can contain a buyer's address."""
+    if isinstance(error, aiosmtplib.SMTPAuthenticationError):
+        return _("The mail server rejected the login. Check the username and password.")
+    if isinstance(error, aiosmtplib.SMTPResponseException):
+        return _("The mail server did not accept the email (SMTP code {code}).", code=str(error.code))
+    if isinstance(error, OSError | AddressNotAllowedError):
+        return _("Could not connect to the mail server. Check its name and port.")
+    return _("The mail server did not accept the email. Check that it supports encryption and login on this port.")

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from coopnode.accounts import audit
-from coopnode.common.i18n import _, format_datetime
+from coopnode.accounts.audit_descriptions import describe_sensitive_action
+from coopnode.common.i18n import _, format_datetime, translate_message
 from coopnode.core.context import NodeContext
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
+from coopnode.storage.tables.audit_log import AuditRow
 from coopnode.storage.tables.notifications import DeliveryChannel
 
 SENT_META_KEYS = {
@@ -26,15 +28,18 @@ def get_due_notices(
     if not changes:
         return []
     subject = _("{name}: credentials, bank details, keys or users were changed", name=context.config.name)
-    lines = [
-        f"{format_datetime(row.at_ms)}, {row.actor or _('Command line')}: {row.action} {row.target}".rstrip()
-        for row in reversed(changes)
-    ]
+    lines = [_format_change(row) for row in reversed(changes)]
     advice = _("If you did not expect this, check the audit log and run `coopnode user reset` for that user.")
     text = "\n".join([f"{subject}.", "", *lines, "", advice, f"{url}/admin/audit-log"])
     notification_id = f"{changes[0].entry_id}.security"
     body = {"id": notification_id, "kind": "security", "text": text, "member": context.member_id.hex()}
     return [OutgoingNotification(notification_id, body, subject)]
+
+
+def _format_change(row: AuditRow) -> str:
+    description = translate_message(describe_sensitive_action(row.action))
+    target = f" ({row.target})" if row.target else ""
+    return f"{format_datetime(row.at_ms)}, {row.actor or _('Command line')}: {description}{target}"
 
 
 def mark_notice_sent(tx: Transaction, _context: NodeContext, notification_id: str, channel: DeliveryChannel) -> None:

@@ -332,16 +332,18 @@ class ReachabilityService:
             return self._mapper.problem
         if not self._checks:
             if config.public_url:
-                return Message("'public_url' is {url}, which only works on the local network.", url=config.public_url)
+                return Message(
+                    "The public address is {url}, which only works on the local network.", url=config.public_url
+                )
             return Message(
-                'This node has no public address. Set port_mapping = "on" to have the router open a port, or '
-                "forward one by hand and set host = \"0.0.0.0\" and 'public_url'."
+                "This node has no public address. In the settings, let the router open a port, or forward one by hand "
+                "and enter the public address and the listen address 0.0.0.0."
             )
         url, check = next(iter(self._checks.items()))
         configured_ip = parse_ip(urlsplit(config.public_url).hostname or "")
         if isinstance(configured_ip, IPv4Address) and self._router_address not in (None, configured_ip):
             return Message(
-                "The router's address is now {address}, but 'public_url' is {url}. Run `coopnode https enable "
+                "The router's address is now {address}, but the public address is {url}. Run `coopnode https enable "
                 "{address}`. If the address changes often, use a name from a dynamic DNS service instead.",
                 address=self._router_address,
                 url=url,
@@ -350,9 +352,9 @@ class ReachabilityService:
             return Message("No other member has been able to check {url} yet.", url=url)
         if config.public_url:
             return Message(
-                "Other members cannot reach this node at {url}. Correct 'public_url', or check the DNS record, the "
-                "firewall, the router's port forwarding and the reverse proxy. Forwarding port {port} by hand also "
-                'needs host = "0.0.0.0".',
+                "Other members cannot reach this node at {url}. Correct the public address, or check the DNS record, "
+                "the firewall, the router's port forwarding and the reverse proxy. Forwarding port {port} by hand also "
+                "needs the listen address 0.0.0.0.",
                 url=url,
                 port=config.port,
             )

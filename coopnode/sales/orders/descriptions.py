@@ -209,7 +209,7 @@ def describe_pending_delivery(delivery: OutboxEntry, name: str, *, is_cut_off: b
             since=delivery.since_ms,
         )
     if not delivery.attempts:
-        return Message("Sending to {name} since {since:datetime}.", name=name, since=delivery.since_ms)
+        return Message("Sending an update to {name} (queued {since:datetime}).", name=name, since=delivery.since_ms)
     summary = Message(
         "Not yet delivered to {name} (since {since:datetime}): {reason}.",
         name=name,

@@ -7,6 +7,7 @@ so what an import has set on a single variant, such as its weight or image, is k
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count, permutations, product, takewhile
@@ -27,6 +28,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.inventory import parse_stock_quantity
 
 MAX_OPTIONS = 3
+_SIZES = ("xxs", "xs", "s", "small", "m", "medium", "l", "large", "xl", "xxl", "2xl", "xxxl", "3xl", "4xl", "5xl")
 MAX_VARIANTS = 100
 """Limit on the variants that the editor generates."""
 MAX_IMAGES = 16
@@ -129,6 +131,7 @@ class ProductForm:
             )
             for variant in variants
         ]
+        rows.sort(key=lambda row: [_get_value_sort_key(value) for value in row.values])
         return cls(values, options, rows, _list_images(item.listing))
 
     @classmethod
@@ -365,3 +368,11 @@ def _validate(listing_fields: Json) -> None:
 
 def _omit_none(listing: Json) -> Json:
     return {name: value for name, value in listing.items() if value is not None}
+
+
+def _get_value_sort_key(value: str) -> tuple[int, list[str | float]]:
+    """Order clothing sizes from small to large, and numbers by value. The order of entry is not stored."""
+    text = value.casefold()
+    parts = re.split(r"([0-9]+(?:[.,][0-9]+)?)", text)  # numbers are at the odd positions
+    size = _SIZES.index(text) if text in _SIZES else len(_SIZES)
+    return size, [float(part.replace(",", ".")) if index % 2 else part for index, part in enumerate(parts)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from decimal import Decimal, InvalidOperation
 
+import msgspec
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
@@ -15,13 +16,14 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms import testimonial_operations
 from coopnode.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial
-from coopnode.node.rpc_schemas import ProfileInput, SetProfile
+from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
+from coopnode.node.runtime import NodeRuntime
 from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 
-TEXT_FIELDS = ("name", "text", "address", "country", "phone", "email", "url", "opening_hours")
+TEXT_FIELDS = ("text", "address", "country", "phone", "email", "url", "opening_hours")
 DEGREE_E7 = 10_000_000
 
 
@@ -37,9 +39,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             member = catalog.get_member(admin.node.context.member_id, include_hidden=True)
-            values = _to_form_values(member["profile"], member["name"]) if form is None else dict(form)
+            values = _to_form_values(member["profile"]) if form is None else dict(form)
             return {
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
+                "shop_name": admin.node.settings.load_saved().name,
                 "error_message": error_message,
                 "received": testimonial_operations.list_testimonials(tx, admin.node.context, ListTestimonials()),
             }
@@ -49,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the shop's profile."""
         try:
-            await admin.node.execute(SetProfile(_parse_form(form)))
+            await admin.node.execute(SetProfile(_parse_form(form, admin.node.settings.load_saved().name)))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
@@ -70,8 +73,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route("/admin/testimonials/hide", hide_testimonial, Permission.SETTINGS_WRITE)
 
 
-def _to_form_values(profile: Json, name: str) -> Json:
-    values = {"name": name} | {field: profile[field] for field in TEXT_FIELDS if field in profile}
+async def update_profile_name(node: NodeRuntime, name: str) -> None:
+    """Copy a new shop name to the published profile, which orders and proofs quote. Raises NodeError."""
+    profile = msgspec.to_builtins(await node.execute(GetProfile()))
+    fields = {field: value for field, value in profile.items() if value}
+    if fields.get("name") != name:
+        if fields.get("opening_hours"):
+            fields["opening_hours"] = opening_hours.format_opening_hours(fields["opening_hours"])
+        await node.execute(SetProfile(msgspec.convert(fields | {"name": name}, ProfileInput)))
+
+
+def _to_form_values(profile: Json) -> Json:
+    values = {field: profile[field] for field in TEXT_FIELDS if field in profile}
     if "opening_hours" in values:
         values["opening_hours"] = opening_hours.format_opening_hours(values["opening_hours"])
     values["languages"] = " ".join(profile.get("languages", ()))
@@ -80,7 +93,7 @@ def _to_form_values(profile: Json, name: str) -> Json:
     return values
 
 
-def _parse_form(form: Form) -> ProfileInput:
+def _parse_form(form: Form, shop_name: str) -> ProfileInput:
     """Parse the profile form. Raises InvalidInputError."""
     texts = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
     languages = form.get("languages", "").replace(",", " ").split()
@@ -91,4 +104,4 @@ def _parse_form(form: Form) -> ProfileInput:
         except (ValueError, InvalidOperation, OverflowError):
             raise InvalidInputError("Enter the location as coordinates, such as 47.05123, 8.30590.") from None
         place = CoordinatesSchema(lat_e7=latitude, lon_e7=longitude)
-    return ProfileInput(languages=languages or None, place=place, **texts)
+    return ProfileInput(name=shop_name, languages=languages or None, place=place, **texts)

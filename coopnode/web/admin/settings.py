@@ -25,6 +25,7 @@ from coopnode.node.settings import TRIAL_MINUTES
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.onboarding import get_node_notices
+from coopnode.web.admin.profile import update_profile_name
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shutdown import SHUTDOWN_KEY
 
@@ -66,7 +67,10 @@ class SettingsPage:
                 self._accept_terms(terms_url, form)
         if not errors:
             with errors.catch():
+                old_name = settings.load_saved().name
                 settings.save(values)
+                if (new_name := settings.load_saved().name) != old_name:
+                    await update_profile_name(self.admin.node, new_name)
         if errors:
             return await self.render(request, form, errors, terms_url=terms_url)
         return see_other(self.path, done="settings_saved")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import http.client
 import json
 import logging
 import re
@@ -179,7 +180,7 @@ def error_response(request: web.Request, status: int, code: str, detail: Message
         return templates.render_error_page(status, detail)
     body = {
         "type": f"urn:coopnode:problem:{code}",
-        "title": code.replace("_", " "),
+        "title": http.client.responses.get(status, "Error"),
         "status": status,
         "detail": str(detail),
     }

@@ -18,7 +18,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 import coopnode
-from coopnode.accounts import audit, users
+from coopnode.accounts import audit, audit_descriptions, users
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n, regions
@@ -131,6 +131,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         gettext=i18n._,
         link=filters.render_link,
         money=format_money,
+        describe_action=audit_descriptions.describe_action,
         list_countries=regions.list_countries,
         list_currencies=regions.list_currencies,
         list_languages=regions.list_languages,

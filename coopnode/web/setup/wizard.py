@@ -24,6 +24,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.setting_changes import parse_setting
 from coopnode.core.context import NodeContext
+from coopnode.core.trading_names import NAME_TAKEN
 from coopnode.governance.members.recovery_sheet import render_recovery_sheet
 from coopnode.node.setup.builder import NodeBuilder
 from coopnode.node.setup.draft import OwnerAccount, ShopDetails
@@ -204,7 +205,12 @@ class SetupWizard:
     async def _start_coop(self, request: web.Request, form: Form, errors: FormErrors) -> None:
         command = await joining.parse_coop_form(request, form)
         with errors.catch(joining.get_main_field(command)):
-            await asyncio.to_thread(self._builder.start_coop, command)
+            try:
+                await asyncio.to_thread(self._builder.start_coop, command)
+            except NodeError as error:
+                if error.code != NAME_TAKEN:
+                    raise
+                errors[""] = errors["shop_name"] = error.message
 
     async def _recover(self, request: web.Request, form: Form, _errors: FormErrors) -> None:
         invitation = await joining.read_invitation(request, form)

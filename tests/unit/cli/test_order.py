@@ -68,7 +68,7 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     text = anna.invoke("order", "show", number).stdout
     assert "Shipment 1 is on its way: 2 × Flour 1 kg" in text
     assert "Thank you!" in text
-    assert "Sending to bert since" in anna.invoke("outbox").stdout
+    assert "Sending an update to bert" in anna.invoke("outbox").stdout
     assert len(anna.run_json("outbox")["messages"]) == 5
     assert [relay["member_name"] for relay in anna.run_json("outbox")["relays"]] == ["bert"]
     assert anna.invoke("order", "complete", number).stdout == f"Order {number}: completed.\n"

@@ -298,7 +298,7 @@ async def test_dashboard_button_calls_to_reconvene(tmp_path: Path) -> None:
         anna = await create_settled_coop(cluster, *NAMES[:3])
         site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
         admin = await log_in_admin(site)
-        assert "losing one would stop decisions" in parse_page(await admin.get("/admin")).text
+        assert "if one goes offline, decisions have to wait" in parse_page(await admin.get("/admin")).text
         await cluster.stop("cora")
         await wait_for_connections(anna, 1)
         await anna.node.execute(CreateProposal(title="Open on Mondays?"))

@@ -219,6 +219,17 @@ async def test_unusable_invitation_leaves_nothing_behind(
     assert len(node.node.context.require_membership().roster.members) == 1
 
 
+async def test_clashing_shop_name_leads_back_to_the_name(home: DataDirectory, node: RunningNode) -> None:
+    invitation = await invite(node)
+    async with run_wizard(home) as wizard:
+        await wizard.fill_in_details()
+        await wizard.submit("shop", **SHOP | {"name": node.node.context.config.name})
+        await wizard.submit("coop", action="join", invitation=invitation)
+        assert "could be mistaken for" in wizard.text
+        assert '<a href="/setup/shop">Change your shop' in wizard.text
+        assert not wizard.get_error("invitation")
+
+
 async def test_member_joins_by_qr_code_and_later_recovers(
     tmp_path: Path, member: AdminSession, node: RunningNode
 ) -> None:

@@ -132,7 +132,7 @@ async def test_wrong_public_url_stays_advertised_but_is_reported(cluster: LiveCl
     await wait_until(lambda: anna.node.reachability.is_reachable is False, "for the dial-back")
     status = anna.node.reachability.status
     assert status.urls == (url,)
-    assert "Correct 'public_url'" in str(status.problem)
+    assert "Correct the public address" in str(status.problem)
 
 
 async def test_new_router_address_has_the_public_url_checked_again(cluster: LiveCluster) -> None:

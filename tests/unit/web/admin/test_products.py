@@ -153,8 +153,9 @@ async def test_variants_are_generated_edited_and_removed(member: AdminSession) -
         "currency": "EUR",
     }
 
-    assert read_fields(editor)["sku1"] == "shirt-m-red"
-    await submit(member, editor, title="Polo", brand="Loom", option1="Shade", remove1="1", new_values0="L")
+    skus = [read_fields(editor)[f"sku{index}"] for index in range(4)]
+    assert skus == ["shirt-s-blue", "shirt-s-red", "BIG-BLUE", "shirt-m-red"]
+    await submit(member, editor, title="Polo", brand="Loom", option1="Shade", remove3="1", new_values0="L")
     assert set(await list_stock(member)) == {"shirt-s-red", "shirt-s-blue", "BIG-BLUE", "shirt-l-red", "shirt-l-blue"}
     for sku, title in (("shirt-s-red", "Polo - S, Red"), ("shirt-l-red", "Polo - L, Red")):
         listing = await get_listing(member, sku)

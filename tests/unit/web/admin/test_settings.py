@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.common import config
@@ -17,6 +18,7 @@ from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.notifications.scheduler import run_notification_scheduler, send_test_notification
+from coopnode.node.rpc_schemas import GetProfile
 from coopnode.node.settings import SettingsService, revert_trial
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, wait_until
@@ -276,5 +278,15 @@ async def test_node_on_loopback_says_who_cannot_reach_it_and_since_when(
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        node.node.settings.save({"public_url": url})
+        assert "Restart the node, then test" in (await member.post_form("/admin/settings/address/test")).text
         node.node.context.config = replace(node.node.context.config, public_url=url)
         assert "Nothing answers there" in (await member.post_form("/admin/settings/address/test")).text
+
+
+async def test_name_is_changed_only_in_the_general_settings(member: AdminSession, node: RunningNode) -> None:
+    await member.post_form("/admin/profile", text="Since 1950.", opening_hours="Mo-Fr 8-12", place="47.0512345, 8.3")
+    assert 'name="name"' not in (await member.get("/admin/profile")).text
+    before = await node.node.execute(GetProfile())
+    assert (await member.post_form("/admin/settings/general", name="Bern Tools")).status == 303
+    assert await node.node.execute(GetProfile()) == msgspec.structs.replace(before, name="Bern Tools")

@@ -235,8 +235,15 @@ async def test_form_is_kept_across_the_confirmation_and_the_owner_is_notified(
     assert (await confirm(owner, prompt, password=PASSWORD)).headers["Location"] == "/admin/payments?done=saved"
     assert [method.iban for method in (await runtime.execute(ListPaymentMethods())).payment_methods] == [IBAN]
     (notice,) = await runtime.read(security.get_due_notices, runtime.context, "", channel)
-    assert re.findall(r"owner: (\S+)", notice.body["text"]) == ["payments.save_payment_method"]
-    assert "payments.save_payment_method" in (await owner.get("/admin")).text
+    description = "Changed a payment method or its bank details"
+    assert re.findall(r"owner: (.+)", notice.body["text"]) == [f"{description} (/admin/payments)"]
+    assert description in (await owner.get("/admin")).text
+    audit_page = (await owner.get("/admin/audit-log")).text
+    assert description in audit_page
+    assert "Changed the invoice settings" in audit_page
+    assert "Changed the bank details on invoices" not in audit_page
+    assert (await submit(owner, "/admin/invoice-settings", iban=IBAN)).status == 303
+    assert "Changed the bank details on invoices" in (await owner.get("/admin")).text
 
 
 async def test_confirmation_accepts_only_the_users_own_link(node: RunningNode) -> None:
@@ -325,6 +332,8 @@ async def test_invalid_invitation_keeps_the_form(owner: AdminSession) -> None:
 async def test_only_an_owner_changes_the_iban_on_invoices(node: RunningNode) -> None:
     await node.node.execute(AddUser("ida", Role.ACCOUNTANT))
     ida = await start_session(node, "ida", is_fresh=True)
+    page = (await ida.get("/admin/invoice-settings")).text
+    assert re.findall(r'name="(\w+)"[^>]* readonly', page) == ["iban", "bic", "account_holder"]
     assert is_denied(await submit(ida, "/admin/invoice-settings", iban=IBAN))
     assert (await submit(ida, "/admin/invoice-settings", note="Thanks")).status == 303
 

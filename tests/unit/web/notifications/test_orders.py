@@ -191,7 +191,7 @@ async def test_operator_can_send_test_notifications(market: OrderEnvironment, sm
         assert await scheduler.send_test_notification(node.node) == [ChannelTestResult("email", error="")]
         configure(market, "anna", smtp_server="127.0.0.1:1")
         (mail,) = await scheduler.send_test_notification(node.node)
-    assert "did not accept the email: SMTPConnectError" in mail.error
+    assert "Could not connect to the mail server" in mail.error
     subject = smtp.received[0]["Subject"].lstrip()  # the parser keeps the space of a fold right after the colon
     assert subject == "anna: this is a test. You will be notified of votes and orders this way."
 
