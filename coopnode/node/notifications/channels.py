@@ -212,6 +212,8 @@ def _describe_smtp_error(error: Exception) -> str:
         return _("The mail server rejected the login. Check the username and password.")
     if isinstance(error, aiosmtplib.SMTPResponseException):
         return _("The mail server did not accept the email (SMTP code {code}).", code=str(error.code))
-    if isinstance(error, OSError | AddressNotAllowedError):
+    if isinstance(error, AddressNotAllowedError):
+        return _("A hosted shop must use a mail server on the internet.")
+    if isinstance(error, OSError):
         return _("Could not connect to the mail server. Check its name and port.")
     return _("The mail server did not accept the email. Check that it supports encryption and login on this port.")

@@ -104,7 +104,7 @@ async def test_hosted_sellers_mail_server_must_resolve_to_a_public_address(
     context, server = node.node.context, f"127.1:{smtp.port}"
     context.config = replace(context.config, hosted_by="https://host.example", email="a@b.example", smtp_server=server)
     (result,) = await send_test_notification(node.node)
-    assert "AddressNotAllowedError" in repr(result)
+    assert "must use a mail server on the internet" in repr(result)
 
 
 async def test_backups_stay_within_the_disk_quota(coop: LocalCoop, node: RunningNode) -> None:
