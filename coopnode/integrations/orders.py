@@ -19,7 +19,7 @@ from coopnode.storage.tables.orders import OrderRow
 def find_sale(tx: Transaction, reference: str) -> OrderRow:
     """Return the sale with this ID or number. Raises NotFoundError.
 
-    Unlike the CLI, it accepts no ID prefix, with which a program's bug could change somebody else's order.
+    Unlike the CLI, it accepts no ID prefix, with which a program's bug could change the wrong order.
     """
     if re.fullmatch("[0-9a-f]{32}", reference):
         row = tx.orders.get(bytes.fromhex(reference), OrderSide.SELLER)

@@ -184,7 +184,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:
-    """Return which guest's private link to show. Whoever has it can act as that guest, so it needs write access."""
+    """Return which guest's private link to show. Its holder can act as that guest, so it needs write access."""
     if link := request.query.get("link", ""):
         admin.require(request, Permission.PURCHASING_WRITE)
     return link
