@@ -20,7 +20,7 @@ from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common import config as config_module
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import keystore
-from tests.support.fork_server import ForkedCommand, run_forked
+from tests.support.fork_server import ForkedCommand, list_changed_variables, run_forked
 
 TIMEOUT_SECONDS = 60.0
 
@@ -118,7 +118,8 @@ class ShopProcess:
         """Start the node without waiting."""
         args, log_path = ["--home", str(self.home), "run", "--verbose"], self.home / "log.txt"
         with log_path.open("ab") as log:
-            if self.command_prefix or self.module != "coopnode":
+            # aiohttp reads the trusted certificates when it is imported.
+            if self.command_prefix or self.module != "coopnode" or "SSL_CERT_FILE" in list_changed_variables():
                 command = [*self.command_prefix, sys.executable, "-m", self.module, *args]
                 self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
             else:

@@ -20,6 +20,7 @@ _CONTEXT = multiprocessing.get_context("forkserver")
 _CONTEXT.set_forkserver_preload([__name__, "coopnode.cli.rpc_local", "coopnode.web.app"])
 # multiprocessing polls all children whenever it starts one, and two threads must not read the same exit status.
 _LOCK = threading.Lock()
+_INITIAL_ENVIRONMENT = dict(os.environ)
 
 
 class ForkedCommand:
@@ -63,6 +64,11 @@ def run_forked(args: Sequence[str], *, timeout_s: float) -> subprocess.Completed
         finally:
             command.send_signal(signal.SIGKILL)
         return subprocess.CompletedProcess(command.args, status, stdout.read_text(), stderr.read_text())
+
+
+def list_changed_variables() -> set[str]:
+    """Return the environment variables that tests have set. The server may have imported the package without them."""
+    return {name for name, _ in os.environ.items() - _INITIAL_ENVIRONMENT.items()}
 
 
 def _run(args: list[str], environment: dict[str, str], stdout: Path, stderr: Path) -> None:

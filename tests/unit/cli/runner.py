@@ -54,15 +54,21 @@ class NodeCli:
         assert len(message) < 500
         return message
 
+    def run_misused(self, *args: str) -> str:
+        """Run a command whose options must be rejected before it starts, and return the error output."""
+        result = self.invoke(*args)
+        assert result.exit_code == 2, result.output
+        return result.stderr
+
     def write_file(self, content: str, name: str = "stock.csv") -> str:
         """Write a file, by default an inventory CSV, and return its path."""
         path = self.work_dir / name
         path.write_text(content, "utf-8")
         return str(path)
 
-    def init_node(self, *, coop: bool = True) -> NodeCli:
+    def init_node(self, *, coop: bool = True, name: str = "Mill") -> NodeCli:
         """Initialize the node and, unless `coop` is false, create a co-op."""
-        assert self.invoke("init", "--name", "Mill", "--port", "0").exit_code == 0
+        assert self.invoke("init", "--name", name, "--port", "0").exit_code == 0
         if coop:
             assert self.invoke("coop", "create", "Valley").exit_code == 0
         return self

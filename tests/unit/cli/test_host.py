@@ -82,8 +82,8 @@ def test_init_from_archive(host: NodeCli, tmp_path: Path) -> None:
     assert "No such file" in new.run_failing("init", "--from", str(tmp_path / "other"), "--code", code)
     assert "not an archive" in new.run_failing("init", "--from", host.write_file("x" * 100), "--code", code)
     assert "--passphrase cannot be combined with --from" in new.run_failing("init", "--from", str(file), "--passphrase")
-    assert "is not a currency code" in NodeCli(tmp_path / "third").run_failing(
-        "init", "--from", str(file), "--code", code, "--currency", "euro"
+    assert "is not a currency" in NodeCli(tmp_path / "third").run_misused(
+        "init", "--from", str(file), "--code", code, "--currency", "dollar"
     )
     result = new.invoke("init", "--from", str(file), "--port", "8422", stdin=f"{code}\n")
     assert "Imported the node of 'Mill'" in result.stdout

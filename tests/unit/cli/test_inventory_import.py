@@ -288,6 +288,6 @@ def test_every_format_can_be_imported(member: NodeCli, path: Path) -> None:
 
 
 def test_invalid_currency_is_rejected(member: NodeCli) -> None:
-    assert "'EURO' is not a currency code such as EUR" in member.run_failing(
-        *("stock", "import", member.write_file("sku,title,price\nA1,Bread,4.20\n"), "--currency", "euro")
+    assert "is not a currency" in member.run_misused(
+        *("stock", "import", member.write_file("sku,title,price\nA1,Bread,4.20\n"), "--currency", "dollar")
     )

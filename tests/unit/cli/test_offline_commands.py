@@ -33,11 +33,14 @@ def test_init_rejects_database_without_keys(member: NodeCli) -> None:
     assert "but not its keys" in member.run_failing("init")
 
 
-@pytest.mark.parametrize(
-    "options", [("--name", " "), ("--name", "x" * 121), ("--name", "a\x1b"), ("--currency", "euro")]
-)
+@pytest.mark.parametrize("options", [("--name", " "), ("--name", "x" * 121), ("--name", "a\x1b")])
 def test_init_rejects_invalid_settings(member: NodeCli, options: tuple[str, str]) -> None:
     member.run_failing("init", *options)
+    assert not member.home.exists()
+
+
+def test_init_rejects_an_unknown_currency(member: NodeCli) -> None:
+    assert "is not a currency" in member.run_misused("init", "--currency", "dollar")
     assert not member.home.exists()
 
 

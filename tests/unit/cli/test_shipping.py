@@ -61,7 +61,6 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
     [
         (("--fee", "dear"), "dear"),
         (("--fee", "3", "--days", "soon"), "use 2 or 1-3"),
-        (("--fee", "3", "--country", "Germany"), "countries"),
     ],
 )
 def test_invalid_shipping_terms_are_rejected(member: NodeCli, options: tuple[str, ...], message: str) -> None:
@@ -84,3 +83,7 @@ def test_pickup_routes_are_added_and_removed(member: NodeCli) -> None:
 def test_opening_hours_are_validated(member: NodeCli) -> None:
     assert member.invoke("profile", "set", "--opening-hours", "Mon-Fri 8-18").exit_code == 0
     assert "in this form: Mo-Fr" in member.run_failing("profile", "set", "--opening-hours", "whenever")
+
+
+def test_unknown_country_is_rejected(member: NodeCli) -> None:
+    assert "is not a country" in member.run_misused("shipping", "set", "parcel", "--fee", "3", "--country", "Atlantis")

@@ -32,7 +32,7 @@ def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
 
 INVALID_PLAN_OPTIONS = (
     (("--from", "Atlantis"), "We could not find “Atlantis”"),
-    (("--from", "91,8"), "or coordinates such as"),
+    (("--from", "91,8"), "We could not find “91,8”"),
     (("--departure", "tomorrow"), "Enter the date and time in this form: 2027-03-14T09:30."),
     (("--criterion", "kind"), "'kind' is not a criterion adopted by the members. Available: none"),
     (("--budget", "0"), "omit --budget"),
