@@ -167,12 +167,9 @@ class InventoryTable:
         for sql, rows in ((_SAVE_LISTING, listing_rows), (_SAVE_STOCK, stock_rows)):
             if rows:
                 self._db.executemany(sql, {row[0]: row for row in rows}.values())
-        # Deleting by SKU avoids a scan of all products without stock information.
-        emptied = [row[:1] for row in listing_rows if row[1:] == _NO_LISTING]
-        emptied += [(sku,) for sku, quantity_milli in stock_rows if quantity_milli == _UNKNOWN_MILLI]
-        if emptied:
-            sql = "DELETE FROM inventory_index WHERE sku = ? AND has_listing = 0 AND quantity_milli + 0 = -1"
-            self._db.executemany(sql, emptied)
+        # This scans all products without stock information, so it runs only after a deletion.
+        if any(row[1:] == _NO_LISTING for row in listing_rows) or any(row[1] == _UNKNOWN_MILLI for row in stock_rows):
+            self._db.execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
 
 
 def _decode(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
