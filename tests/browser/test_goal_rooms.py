@@ -28,6 +28,7 @@ async def log_in(page: Page, shop: RunningNode) -> None:
     await page.get_by_role("button", name="Log in on this browser").click()
 
 
+@pytest.mark.long
 async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_coop: RoomEnvironment) -> None:
     room = room_coop.open_room("solar", "bakery", "heat", goal=GOAL)
     room_coop.perform("heat", room, "agree")
@@ -90,6 +91,7 @@ async def test_guest_opens_and_closes_a_goal(browser: Browser, room_coop: RoomEn
     await context.close()
 
 
+@pytest.mark.long
 async def test_full_room_is_accessible_on_every_screen(page: Page, room_coop: RoomEnvironment) -> None:
     room = room_coop.open_room("bakery", "solar", "heat", goal=GOAL)
     for name in ("solar", "heat"):

@@ -286,16 +286,19 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.parametrize("is_admin", [False, pytest.param(True, marks=pytest.mark.long)], ids=["shop", "admin"])
 async def test_every_page_is_small_accessible_and_self_contained(
-    page: Page, shop: RunningNode, peer_node: RunningNode, tmp_path: Path
+    page: Page, shop: RunningNode, peer_node: RunningNode, tmp_path: Path, is_admin: bool
 ) -> None:
     await log_in(page, shop)
     await add_feed(shop, tmp_path / "stock.csv")
     failures = {}
     for name, path in (await all_page_paths(shop)).items():
+        if path.startswith("/admin") != is_admin:
+            continue
         await page.goto(shop.url + path)
         loaded = await page.evaluate(LOADED_RESOURCES_JS)
-        max_bytes = MAX_ADMIN_PAGE_BYTES if path.startswith("/admin") else MAX_PAGE_BYTES
+        max_bytes = MAX_ADMIN_PAGE_BYTES if is_admin else MAX_PAGE_BYTES
         try:
             assert all(url.startswith(shop.url) for url, _ in loaded)
             assert 0 < sum(weight for _, weight in loaded) < max_bytes

@@ -103,6 +103,7 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
     assert len({shop.get_state_roots()[member] for shop in shops}) == 1
 
 
+@pytest.mark.long
 def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
     author = start_shop("ash")
     author.cli("coop", "create", "Test co-op", "--charter", "fast")

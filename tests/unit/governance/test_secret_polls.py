@@ -274,6 +274,7 @@ def test_nothing_is_decrypted_without_a_quorum(coop: InMemoryCoop) -> None:
     assert not any(load_secrets(coop, name) for name in FIVE)
 
 
+@pytest.mark.long
 def test_vote_is_held_again_if_too_few_trustees_decrypt(coop: InMemoryCoop) -> None:
     poll = open_poll(coop, secret=True)
     cast_ballots(coop, poll, anna="yes", bert="yes")

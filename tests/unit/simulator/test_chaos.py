@@ -42,6 +42,7 @@ def get_violations(parameters: SimulationParameters) -> list[str]:
     return runner.check_scenario(parameters)[1]
 
 
+@pytest.mark.long
 def test_honest_nodes_converge_for_twenty_seeds() -> None:
     assert {seed: violations for seed in SEEDS if (violations := get_violations(make_parameters(seed)))} == {}
 
