@@ -82,6 +82,20 @@ FAST_PATHS = (
     "unit/governance/test_voting.py",
 )
 """Exceptions to `SLOW_PATHS`."""
+LONG_PATHS = (
+    "browser/test_goal_rooms.py",
+    "browser/test_https.py",
+    "browser/test_procedure.py",
+    "conformance/test_model_check.py",
+    "e2e/test_circuit_relays.py",
+    "e2e/test_https.py",
+    "e2e/test_interception.py",
+    "e2e/test_namespaces.py",
+    "e2e/test_port_mapping.py",
+    "faults/orders/test_orders.py",
+    "unit/simulator/test_scenarios.py",
+)
+"""Files that do not fit into CI's time limit. `make test-long` runs them, and other tests marked `long`."""
 BATCH_PATHS = (
     "conformance/einvoices",
     "faults/consensus",
@@ -197,13 +211,15 @@ def pytest_collection_finish() -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Add the e2e, slow and batch markers by path, and deselect SQLite-only tests under --postgresql."""
+    """Add the e2e, slow, batch and long markers by path, and deselect SQLite-only tests under --postgresql."""
     if config.getoption("--postgresql"):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("on_file")])
         items[:] = [item for item in items if not item.get_closest_marker("on_file")]
     for item in items:
         if E2E_DIR in item.path.parents:
             item.add_marker(pytest.mark.e2e)
+        if _is_under(item.path, LONG_PATHS):
+            item.add_marker(pytest.mark.long)
         if _is_under(item.path, SLOW_PATHS) and not _is_under(item.path, FAST_PATHS):
             item.add_marker(pytest.mark.slow)
             if _is_under(item.path, BATCH_PATHS) and not item.get_closest_marker("asyncio"):

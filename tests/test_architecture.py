@@ -16,7 +16,7 @@ from pathlib import Path
 import grimp
 import pytest
 
-from tests.conftest import BATCH_PATHS, FAST_PATHS, SLOW_PATHS
+from tests.conftest import BATCH_PATHS, FAST_PATHS, LONG_PATHS, SLOW_PATHS
 from tests.tools.dependencies import read_requirements
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -160,7 +160,9 @@ def test_no_import_cycles() -> None:
 
 
 def test_slow_and_fast_paths_exist() -> None:
-    assert [name for name in (*SLOW_PATHS, *FAST_PATHS, *BATCH_PATHS) if not (ROOT / "tests" / name).exists()] == []
+    assert [
+        name for name in (*SLOW_PATHS, *FAST_PATHS, *LONG_PATHS, *BATCH_PATHS) if not (ROOT / "tests" / name).exists()
+    ] == []
 
 
 SKIPPING_TESTS = """
