@@ -93,6 +93,7 @@ nav:
       - reference/http-api.md
   - Development:
       - development/testing.md
+      - development/design-system.md
       - development/integrations.md
       - development/benchmarks.md
       - development/decisions.md

@@ -34,6 +34,8 @@ from coopnode.web.shop import shopping as shopping_pages
 
 STATIC_FILES = {
     "style.css": "text/css",
+    "shop.css": "text/css",
+    "coop.css": "text/css",
     "admin.css": "text/css",
     "icon.svg": "image/svg+xml",
     "page.js": "text/javascript",
