@@ -1,7 +1,7 @@
 """Text normalization and tokenization, applied identically to listings and queries.
 
 Letters lose case and diacritics (Müller = MULLER), product codes lose separators (978-3-16 = 978316), and numbers are
-split from units (5kg = 5 kg).
+joined with their units (0,5 l = 500ml; see `measures`).
 """
 
 from __future__ import annotations
@@ -9,19 +9,27 @@ from __future__ import annotations
 import re
 import unicodedata
 
+from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
+
 MAX_QUERY_CHARS = 500
 MAX_QUERY_TOKENS = 16
 """Further query tokens are ignored, which bounds the cost of a search."""
 MAX_TITLE_WORDS = 8
 """Title lengths are capped at this many words for scoring."""
 
-_DIACRITICS = re.compile(
-    "[\u0300-\u036f]+"
-)  # Latin, Greek and Cyrillic diacritics only. In other scripts, combining marks are letters.
+# Accents, Hebrew and Arabic vowel marks, the Arabic elongation and soft hyphens. In other scripts, marks are letters.
+_DIACRITICS = re.compile("[\u00ad\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u0640\u064b-\u065f\u0670]+")
+_SIGNS = re.compile("[¼-¾⅐-⅞™℠]")
+"""Signs whose decomposition would otherwise join the preceding word or number, as in "1½"."""
 _TRANSLITERATIONS = str.maketrans(
     {"æ": "ae", "ð": "d", "đ": "d", "ħ": "h", "ı": "i", "ł": "l", "ŋ": "n", "ø": "o", "œ": "oe", "ŧ": "t", "þ": "th"}
-)  # Letters that have no Unicode decomposition but a customary ASCII spelling.
-_IDEOGRAPHS = re.compile("([\u3041-\u30ff\u3400-\u9fff\uf900-\ufaff])")
+    | {"ة": "ه", "ى": "ي", "ی": "ي", "ک": "ك", "⁄": "/", "×": "x", "′": "'", "’": "'", "”": '"', "“": '"', "„": '"'}
+    | {chr(zero + digit): str(digit) for zero in (0x660, 0x6F0) for digit in range(10)}
+)  # Characters that have no Unicode decomposition but a customary plain spelling.
+_ARABIC_ARTICLE = re.compile(r"\b(?:[وبكف]?ال|لل)(?=\w{3})")
+_IDEOGRAPHS = re.compile("([\u3041-\u30ff\u3400-\u9fff\uac00-\ud7a3\uf900-\ufaff])")
+_LETTER = r"(?:[^\W_]|[\u0900-\u0e7f])"  # Includes the vowel signs of Indic scripts and Thai.
+_TOKEN_PATTERN = re.compile(rf"({SIZES_PATTERN.pattern})|({_LETTER}+(?:\++(?!{_LETTER}))?)(?:'s\b)?")
 _NON_ALPHANUMERIC = bytes(byte for byte in range(128) if not chr(byte).isalnum())
 _GTIN_LENGTHS = (8, 12, 13, 14)
 _UNIT_PATTERN = re.compile(r"(\d)([a-z])")
@@ -35,14 +43,31 @@ _DETAILS_PATTERN = re.compile(r"[^\w \-'&.%]|\d| - ")
 def fold_text(text: str) -> str:
     """Remove case, diacritics and compatibility forms from *text*.
 
-    Han and kana are written without spaces, so each character becomes a separate word.
+    Han, kana and Hangul are written with few or no spaces, so each character becomes a separate word. Arabic words lose
+    their article.
     """
     if text.isascii():
         return text.lower()
-    plain = _DIACRITICS.sub("", unicodedata.normalize("NFKD", text.casefold()))
+    plain = _DIACRITICS.sub("", unicodedata.normalize("NFKD", _SIGNS.sub(r" \g<0>", text)).casefold())
     if plain.isascii():
         return plain
-    return _IDEOGRAPHS.sub(r" \1 ", unicodedata.normalize("NFC", plain.translate(_TRANSLITERATIONS)))
+    plain = _ARABIC_ARTICLE.sub("", unicodedata.normalize("NFC", plain.translate(_TRANSLITERATIONS)))
+    return _IDEOGRAPHS.sub(r" \1 ", plain)
+
+
+def tokenize(text: str) -> list[str]:
+    """Return the normalized words, model numbers and measures of any text, in order. Stop words are kept.
+
+    'Valve S24+ for 1/2" pipe, 0,5 l' gives `valve`, `s24+`, `for`, `12.7mm`, `pipe` and `500ml`. Use
+    `measures.parse_measure` to recognize a measure.
+    """
+    tokens: list[str] = []
+    for sizes, word in _TOKEN_PATTERN.findall(fold_text(text)):
+        if sizes:
+            tokens += [token for token, _ in read_sizes(sizes)]
+        else:
+            tokens.append(word)
+    return tokens
 
 
 def fold_title(text: str) -> str:
