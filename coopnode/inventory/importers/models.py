@@ -1,14 +1,24 @@
-"""The interface that each import format implements, and the results that it yields for the rows of a file."""
+"""The import model: what every format yields for the rows of a file, and the interface that a format implements.
+
+An `ImportedListing` creates or updates a product and a `WithdrawnRow` takes it off sale. Readers state only what the
+file says; the node merges that with the catalog.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from datetime import date
 from typing import Any, Protocol, TypeAlias, TypeVar
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog import records
+
+PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_included", "base_quantity"})
+"""The listing fields that make up a price."""
+ALL_FIELDS = frozenset({"*"})
+"""As `ImportedListing.complete_fields`: the row is the whole listing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,46 +43,71 @@ class ImportedStockLevel:
 
 
 @dataclass(frozen=True, slots=True)
+class DatedPrice:
+    """A price that applies only for a period, such as a sale or next year's list price.
+
+    Each bound is a date, a datetime or None (open). Both dates are included in the period. Dates and naive datetimes
+    are in the seller's time zone. Readers yield past and future periods too; they never look at the clock.
+    """
+
+    price_minor: int
+    currency: str
+    valid_from: date | None = None
+    valid_until: date | None = None
+    tax_included: bool | None = None
+    """None if the file does not say: the same as the product's regular price."""
+    base_quantity: int | None = None
+    """How many units the price is for. None if the file does not say: the same as the product's regular price."""
+    price_tiers: tuple[tuple[int, int], ...] = ()
+    """(minimum quantity, price in minor units), ascending."""
+    is_sale: bool = False
+    """A sale outlasts a later change of the regular price, but applies only while it is lower."""
+
+
+@dataclass(frozen=True, slots=True)
 class ImportedListing:
-    """A listing and its stock levels. `row` and `line` locate it in the file and are ignored in comparisons."""
+    """A row that creates or updates a product. What it does not state is left unchanged.
+
+    A row without a title can only update: it is reported if the SKU is unknown. A row with a title and a price puts a
+    product back on sale that an earlier import withdrew.
+    """
 
     sku: str
     listing: dict[str, Any]
+    """The fields of the listing record that the row states.
+
+    `price_minor` is the regular price and needs `currency`. Set `tax_included` and `base_quantity` whenever the file or
+    its format says what they are. Otherwise the product keeps its own, and a new one has a gross price for one unit.
+    """
     stock: tuple[ImportedStockLevel, ...] = ()
+    """Locations that are not listed keep their stock."""
     row: int = field(default=0, compare=False)
     line: int | None = field(default=None, compare=False)
+    dated_prices: tuple[DatedPrice, ...] | None = None
+    """Replaces the product's dated prices; None if the file cannot state any. Where they overlap, the last applies."""
+    complete_fields: frozenset[str] = field(default=frozenset(), compare=False)
+    """Fields that the file would state if the product had them, so those missing from `listing` are removed.
+
+    For example, a shop's export with an empty description column, `PRICE_FIELDS` or `ALL_FIELDS`.
+    """
     _records_cache: dict[int, list[tuple[str, bytes, bytes]]] = field(
         default_factory=dict, init=False, compare=False, repr=False
     )
 
     def encode_records(self, updated_at_ms: int) -> list[tuple[str, bytes, bytes]]:
-        """Return (collection, key, encoded value) for the listing and each stock level.
+        """Return (collection, key, encoded value) for the listing, if it has a title, and for each stock level.
 
         Raises ProtocolError if a record is invalid.
         """
         encoded = self._records_cache.get(updated_at_ms)
         if encoded is None:  # cached, because it is called once to validate and once to publish
             key = records.make_listing_key(self.sku)
-            listing = (records.LISTING, key, records.encode_record(records.LISTING, key, self.listing))
+            value = records.encode_record(records.LISTING, key, {"title": "-"} | self.listing)
             encoded = self._records_cache[updated_at_ms] = [
-                listing,
+                *([(records.LISTING, key, value)] if "title" in self.listing else []),
                 *_encode_stock_records(self.sku, self.stock, updated_at_ms),
             ]
         return encoded
-
-
-@dataclass(frozen=True, slots=True)
-class ImportedStockUpdate:
-    """Stock levels for an existing listing, from a file that has quantities only."""
-
-    sku: str
-    stock: tuple[ImportedStockLevel, ...]
-    row: int = field(default=0, compare=False)
-    line: int | None = field(default=None, compare=False)
-
-    def encode_records(self, updated_at_ms: int) -> list[tuple[str, bytes, bytes]]:
-        """Return (collection, key, encoded value) for each stock level."""
-        return _encode_stock_records(self.sku, self.stock, updated_at_ms)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,10 +137,31 @@ class BadRow(_OmittedRow):
 
 @dataclass(frozen=True, slots=True)
 class SkippedRow(_OmittedRow):
-    """A valid row that is deliberately not imported, such as a draft product."""
+    """A valid row that is deliberately not imported, such as a totals row."""
 
 
-RowResult: TypeAlias = ImportedListing | ImportedStockUpdate | BadRow | SkippedRow
+@dataclass(frozen=True, slots=True)
+class WithdrawnRow(SkippedRow):
+    """A product that the file marks as deleted, hidden or a draft. It is unpublished, or skipped if it is unknown."""
+
+    sku: str = field(kw_only=True)
+
+
+@dataclass(frozen=True, slots=True)
+class UnreadColumn:
+    """A column or element of the file that the reader does not use. The import report lists each name once."""
+
+    name: str
+    """As written in the file."""
+    is_harmless: bool = False
+    """The format is known not to need it, as with a cost price.
+
+    Otherwise the import asks first if it has values and its name suggests a currency, status, discount, price unit or
+    stock.
+    """
+
+
+RowResult: TypeAlias = ImportedListing | BadRow | SkippedRow
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +180,8 @@ class ImportFormat:
     """Returns whether a file with these names (lowercase columns, elements or keys) has this format."""
     read: Callable[[Any, str], Iterator[RowResult]]
     """Yields the source's listings. The second argument is the default currency."""
+    find_unread: Callable[[Any], Iterable[UnreadColumn]] = lambda _source: ()
+    """Returns the source's columns or elements that `read` does not use. Called after the last row has been read."""
 
 
 class SourceRow(Protocol):

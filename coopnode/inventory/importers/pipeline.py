@@ -70,11 +70,11 @@ def read_records(
 def _iter_valid_records(
     results: Iterator[RowResult], report: ImportReport, updated_at_ms: int, on_row: Callable[[], None]
 ) -> Iterator[EncodedRecord]:
-    from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockUpdate
+    from coopnode.inventory.importers.reader import BadRow, ImportedListing
 
     for result in results:
         on_row()
-        if isinstance(result, (ImportedListing, ImportedStockUpdate)):
+        if isinstance(result, ImportedListing):
             report.imported += 1
             yield from result.encode_records(updated_at_ms)
         elif isinstance(result, BadRow):

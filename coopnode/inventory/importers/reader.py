@@ -1,13 +1,14 @@
 """Read a seller's inventory file in any supported format.
 
-Each row yields one `ImportedListing`, `ImportedStockUpdate`, `BadRow` or `SkippedRow`; rows that only add an image or
+Each row yields one `ImportedListing`, `WithdrawnRow`, `BadRow` or `SkippedRow`; rows that only add an image or
 another location are merged into the preceding listing. Results are validated and ready to publish, but nothing is
 written here. To add a format, write a module and register it in `FORMATS`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 from functools import reduce
 from pathlib import Path
 
@@ -33,10 +34,11 @@ from coopnode.inventory.importers.models import (
     BadRow,
     ImportedListing,
     ImportedStockLevel,
-    ImportedStockUpdate,
     ImportFormat,
     RowResult,
     SkippedRow,
+    UnreadColumn,
+    WithdrawnRow,
     describe_row_position,
 )
 from coopnode.inventory.importers.sku_index import CompactIndex
@@ -49,14 +51,15 @@ __all__ = [
     "ImportFormat",
     "ImportedListing",
     "ImportedStockLevel",
-    "ImportedStockUpdate",
     "RowResult",
     "SkippedRow",
     "UnknownColumnsError",
     "UnreadableFileError",
+    "WithdrawnRow",
     "detect_format_name",
     "estimate_row_count",
     "has_vendor_format",
+    "open_import_file",
     "open_table",
     "read_listings",
 ]
@@ -73,6 +76,39 @@ FORMATS: dict[str, ImportFormat] = {
 }
 
 
+@dataclass(frozen=True, slots=True)
+class ImportFile:
+    """An opened file: its format, its rows, which are not validated yet, and what its reader does not use."""
+
+    format_name: str
+    source: ImportSource
+    rows: Iterator[RowResult]
+    find_unread: Callable[[], Iterable[UnreadColumn]]
+    """Call it after the last row."""
+
+
+def open_import_file(
+    path: Path, *, format_name: str = "auto", currency: str = "EUR", lookup_mapping: MappingLookup = lambda _: None
+) -> ImportFile:
+    """Open the file at `path` for streaming. Raises UnreadableFileError.
+
+    `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one. A
+    saved column mapping takes precedence over format detection.
+    """
+    # An empty file cannot be detected, but is a valid empty catalog if NDJSON is requested explicitly.
+    source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else _open_file(path, lookup_mapping)
+    mapping = lookup_mapping(source.names) if format_name == "auto" and isinstance(source, TableSource) else None
+    if mapping is not None and isinstance(source, TableSource):
+        table = apply_mapping(source, mapping)
+        read = native_csv.read_stock_updates if native_csv.is_stock_only(table.names) else native_csv.read_listings
+        names = zip(source.header, source.columns, strict=True)
+        unread = [UnreadColumn(name) for name, column in names if not mapping.get(column)]
+        return ImportFile(native_csv.FORMAT.name, source, read(table, currency), lambda: unread)
+    import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
+    rows = import_format.read(source, currency)
+    return ImportFile(import_format.name, source, rows, lambda: import_format.find_unread(source))
+
+
 def read_listings(
     path: Path,
     *,
@@ -81,22 +117,12 @@ def read_listings(
     lookup_mapping: MappingLookup = lambda _: None,
     updated_at_ms: int = 0,
 ) -> Iterator[RowResult]:
-    """Stream the listings in the file at `path`.
-
-    `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one. A
-    saved column mapping takes precedence over format detection. `updated_at_ms` is the timestamp for stock records.
+    """Stream the validated rows of a file; see `open_import_file`. `updated_at_ms` is the timestamp for stock records.
 
     Raises UnreadableFileError immediately, before iteration starts.
     """
-    # An empty file cannot be detected, but is a valid empty catalog if NDJSON is requested explicitly.
-    source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else _open_file(path, lookup_mapping)
-    mapping = lookup_mapping(source.names) if format_name == "auto" and isinstance(source, TableSource) else None
-    if mapping is not None and isinstance(source, TableSource):
-        table = apply_mapping(source, mapping)
-        read = native_csv.read_stock_updates if native_csv.is_stock_only(table.names) else native_csv.read_listings
-        return _validate_rows(read(table, currency), updated_at_ms)
-    import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
-    return _validate_rows(import_format.read(source, currency), updated_at_ms)
+    file = open_import_file(path, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping)
+    return _validate_rows(file.rows, updated_at_ms)
 
 
 def detect_format_name(path: Path, *, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
@@ -213,18 +239,12 @@ def _validate_rows(results: Iterable[RowResult], updated_at_ms: int) -> Iterator
     """Pass on parsed rows, replacing invalid listings and duplicate SKUs with `BadRow` errors."""
     rows_by_sku = CompactIndex()
     for result in results:
-        yield (
-            _validate_row(result, rows_by_sku, updated_at_ms)
-            if isinstance(result, (ImportedListing, ImportedStockUpdate))
-            else result
-        )
+        yield (_validate_row(result, rows_by_sku, updated_at_ms) if isinstance(result, ImportedListing) else result)
 
 
-def _validate_row(
-    item: ImportedListing | ImportedStockUpdate, rows_by_sku: CompactIndex, updated_at_ms: int
-) -> ImportedListing | ImportedStockUpdate | BadRow:
+def _validate_row(item: ImportedListing, rows_by_sku: CompactIndex, updated_at_ms: int) -> ImportedListing | BadRow:
     # Stock updates may have one row per location.
-    key = item.sku if isinstance(item, ImportedListing) else f"{item.sku}\0{item.stock[0].location}"
+    key = item.sku if item.listing or not item.stock else f"{item.sku}\0{item.stock[0].location}"
     first_row = rows_by_sku.get(key)
     if first_row is not None:
         cause = Message(

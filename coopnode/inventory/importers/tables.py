@@ -15,7 +15,7 @@ from typing import Any
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import unescape_formula
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow, WithdrawnRow
 from coopnode.protocol.validation import is_control
 
 MAX_HEADER_ROW = 30
@@ -59,6 +59,10 @@ class TableRow:
     def to_skipped_row(self, cause: Message) -> SkippedRow:
         """Return a `SkippedRow` that reports this row as deliberately not imported."""
         return SkippedRow(self.number, cause, self.line_if_different())
+
+    def to_withdrawn_row(self, sku: str, cause: Message) -> WithdrawnRow:
+        """Return a `WithdrawnRow` that takes this row's product off sale."""
+        return WithdrawnRow(self.number, cause, self.line_if_different(), sku=sku)
 
 
 @dataclass(frozen=True, slots=True)

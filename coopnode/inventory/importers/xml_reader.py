@@ -18,7 +18,7 @@ from xml.etree.ElementTree import Element
 from xml.parsers import expat
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow, WithdrawnRow
 from coopnode.inventory.importers.tables import UnreadableFileError
 
 MAX_DEPTH = 100
@@ -47,6 +47,10 @@ class XmlRecord:
     def to_skipped_row(self, cause: Message) -> SkippedRow:
         """Return a `SkippedRow` that reports this element as deliberately not imported."""
         return SkippedRow(self.number, cause, self.line)
+
+    def to_withdrawn_row(self, sku: str, cause: Message) -> WithdrawnRow:
+        """Return a `WithdrawnRow` that takes this record's product off sale."""
+        return WithdrawnRow(self.number, cause, self.line, sku=sku)
 
     def to_bad_row(self, cause: Message) -> BadRow:
         """Return a `BadRow` that reports this element as invalid."""

@@ -23,10 +23,10 @@ from coopnode.inventory.importers.models import (
     BadRow,
     ImportedListing,
     ImportedStockLevel,
-    ImportedStockUpdate,
     ImportFormat,
     RowResult,
     SkippedRow,
+    UnreadColumn,
 )
 from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
 from coopnode.inventory.importers.tables import TableRow, TableSource, UnreadableFileError
@@ -194,6 +194,15 @@ def read_stock_updates(table: TableSource, currency: str) -> Iterator[RowResult]
             yield result
 
 
+def find_unread_columns(table: TableSource) -> list[UnreadColumn]:
+    """Return the columns that hold no listing field."""
+    return [
+        UnreadColumn(name)
+        for name, column in zip(table.header, table.columns, strict=True)
+        if column not in _FIELD_BY_ALIAS and not column.startswith(ATTRIBUTE_PREFIX)
+    ]
+
+
 def _adds_location(listing: ImportedListing, following: ImportedListing) -> bool:
     locations = {stock.location for stock in listing.stock}
     return (
@@ -264,13 +273,13 @@ class _RowParser:
         except ParseError as error:
             return row.to_bad_row(error.message)
 
-    def parse_stock_update(self, row: TableRow) -> ImportedStockUpdate | BadRow | None:
+    def parse_stock_update(self, row: TableRow) -> ImportedListing | BadRow | None:
         """Parse a stock-only row, or return None if it has no stock value."""
         try:
             sku, stock = self._get_cell(row, "sku"), self._parse_stock(row)
             if not sku:
                 raise ParseError("has no SKU")
-            return ImportedStockUpdate(sku, stock, row.number, row.line_if_different()) if stock else None
+            return ImportedListing(sku, {}, stock, row.number, row.line_if_different()) if stock else None
         except ParseError as error:
             return row.to_bad_row(error.message)
 
@@ -422,6 +431,7 @@ FORMAT = ImportFormat(
     TableSource,
     matches_format,
     read_listings,
+    find_unread_columns,
 )
 STOCK_ONLY_FORMAT = ImportFormat(
     "quantities",
@@ -430,4 +440,5 @@ STOCK_ONLY_FORMAT = ImportFormat(
     TableSource,
     is_stock_only,
     read_stock_updates,
+    find_unread_columns,
 )

@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, ImportFormat
+from coopnode.inventory.importers.models import ALL_FIELDS, BadRow, ImportedListing, ImportedStockLevel, ImportFormat
 
 REQUIRED_FIELDS = ("sku", "listing")
 MAX_LINE_CHARS = 200_000
@@ -53,8 +53,9 @@ def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
         listing: dict[str, Any] = dict(data["listing"])
         if "images" in listing:
             listing["images"] = [b64decode(encoded, validate=True) for encoded in listing["images"]]
+        stock = tuple(_parse_stock(**level) for level in data.get("stock", ()))
         return ImportedListing(
-            str(data["sku"]), listing, tuple(_parse_stock(**level) for level in data.get("stock", ())), number
+            str(data["sku"]), listing, stock, number, complete_fields=ALL_FIELDS if "title" in listing else frozenset()
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return BadRow(

@@ -13,7 +13,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity
 from coopnode.common.text import slugify
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.models import BadRow, ImportedStockLevel, ImportedStockUpdate, ImportFormat, RowResult
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, ImportFormat, RowResult
 from coopnode.inventory.importers.tables import TableRow, TableSource
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
 
@@ -50,8 +50,8 @@ def _parse_stock_update(row: TableRow, default_location: str) -> RowResult:
         return row.to_skipped_row(Message("not stocked at this location"))
     location = "" if row.get("location") == default_location else truncate_utf8(row.get("location"), MAX_LOCATION_BYTES)
     quantity_milli = 0 if quantity.startswith("-") else parse_quantity(quantity, decimal=".")
-    return ImportedStockUpdate(
-        sku, (ImportedStockLevel(location, quantity_milli),), row.number, row.line_if_different()
+    return ImportedListing(
+        sku, {}, (ImportedStockLevel(location, quantity_milli),), row.number, row.line_if_different()
     )
 
 

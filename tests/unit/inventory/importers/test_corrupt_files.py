@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coopnode.inventory.importers.reader import ImportedListing, ImportedStockUpdate, UnreadableFileError, read_listings
+from coopnode.inventory.importers.reader import ImportedListing, UnreadableFileError, read_listings
 from tests.support.members import HYPOTHESIS_SETTINGS
 from tests.unit.inventory.importers.sample_files import EXAMPLES
 
@@ -49,7 +49,7 @@ def test_corrupt_file_does_not_crash_importer(
     damaged.write_bytes(content)
     with suppress(UnreadableFileError):
         for outcome in read_listings(damaged):
-            if isinstance(outcome, (ImportedListing, ImportedStockUpdate)):
+            if isinstance(outcome, ImportedListing):
                 assert outcome.encode_records(1)
 
 

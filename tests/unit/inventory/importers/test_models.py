@@ -35,7 +35,7 @@ def test_listing_yields_listing_and_stock_records() -> None:
         (ImportedListing("", {"title": "x"}), RejectionReason.RECORD_KEY),
         (ImportedListing(" a", {"title": "x"}), RejectionReason.RECORD_KEY),
         (ImportedListing("a" * 65, {"title": "x"}), RejectionReason.RECORD_KEY),
-        (ImportedListing("a", {}), RejectionReason.RECORD_VALUE),
+        (ImportedListing("a", {"title": ""}), RejectionReason.RECORD_VALUE),
         (ImportedListing("a", {"title": "x", "price_minor": 1}), RejectionReason.RECORD_VALUE),
         (ImportedListing("a", {"title": "x"}, (ImportedStockLevel(),)), RejectionReason.RECORD_VALUE),
         (

@@ -11,7 +11,6 @@ from coopnode.inventory.importers.reader import (
     BadRow,
     ImportedListing,
     ImportedStockLevel,
-    ImportedStockUpdate,
     RowResult,
     SkippedRow,
     UnreadableFileError,
@@ -202,13 +201,13 @@ def test_two_columns_for_one_field_are_rejected(tmp_path: Path) -> None:
 
 def test_quantity_only_table_updates_stock(tmp_path: Path) -> None:
     assert read_example("quantities.csv") == [
-        ImportedStockUpdate("HON-500", (ImportedStockLevel(quantity_milli=14_000),)),
-        ImportedStockUpdate("HON-500", (ImportedStockLevel("Warehouse", 120_000),)),
-        ImportedStockUpdate("SP-ASH", (ImportedStockLevel(quantity_milli=2_500),)),
+        ImportedListing("HON-500", {}, (ImportedStockLevel(quantity_milli=14_000),)),
+        ImportedListing("HON-500", {}, (ImportedStockLevel("Warehouse", 120_000),)),
+        ImportedListing("SP-ASH", {}, (ImportedStockLevel(quantity_milli=2_500),)),
     ]
     outcomes = read_listings(write_file(tmp_path, "stock.csv", "sku,in stock\nA,yes\n,no\nB,\nC,perhaps\n"))
     assert summarize_bad_rows(outcomes) == [
-        ImportedStockUpdate("A", (ImportedStockLevel(available=True),)),
+        ImportedListing("A", {}, (ImportedStockLevel(available=True),)),
         "row 3: has no SKU",
         "row 5: in stock: 'perhaps' is not a valid yes/no value",
     ]
