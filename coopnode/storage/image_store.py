@@ -66,7 +66,10 @@ class ImageStore:
             InvalidInputError: The data is not an image.
             NodeError: The quota is exceeded or the file cannot be written.
         """
-        resized = resize_image(data, LARGE_SIZE_PX)
+        return self.add_encoded_image(resize_image(data, LARGE_SIZE_PX))
+
+    def add_encoded_image(self, resized: bytes) -> bytes:
+        """Like `add_own_image`, for a WebP image that this program has encoded itself."""
         digest = sha256(resized).digest()
         path = get_image_path(self._own_directory, digest.hex())
         with self._add_lock:

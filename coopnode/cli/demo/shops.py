@@ -8,6 +8,7 @@ from pathlib import Path
 
 from coopnode.catalog.places.rpc_schemas import PostalArea
 from coopnode.catalog.schemas import CoordinatesSchema
+from coopnode.cli.demo.illustrations import Illustration
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import ProfileInput
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
@@ -25,6 +26,7 @@ class DemoShop:
     stock_file: str
     description: str
     """Profile text."""
+    logo: Illustration
     coordinates: tuple[int, int]
     """Latitude and longitude in units of 1e-7 degrees."""
     address: str
@@ -81,7 +83,10 @@ SHOPS = (
         "mill",
         "Mill and Bakery",
         "mill-and-bakery.csv",
-        "Flour from the grain of six farms around us, ground on stone, and bread from our own oven every morning.",
+        "Flour from the grain of six farms around us, ground on stone, and bread from our own oven every morning.\n\n"
+        "The mill by the footbridge has been in the Steiner family since 1911. We still drive the stones with "
+        "water, and our sourdough is older than most of our customers.",
+        Illustration("logo-mill", "brown", "cream", background="ochre"),
         (470_512_000, 83_059_000),
         "Mill Lane 4, Upper Valley",
         "Tu-Sa 06:30-13:00",
@@ -92,7 +97,10 @@ SHOPS = (
         "hardware",
         "Hardware Store",
         "hardware.csv",
-        "Screws by the piece, tools that last, and expert advice.",
+        "Screws by the piece, tools that last, and expert advice.\n\n"
+        "Ruth and Jonas took over the store at the station in 2009, with its 600 wooden drawers. Bring the broken "
+        "part, and we will find the one that fits.",
+        Illustration("logo-hardware", "red", background="ink"),
         (470_448_000, 83_341_000),
         "Station Road 12, Valley Bridge",
         "Mo-Fr 08:00-18:00; Sa 08:00-16:00",
@@ -103,7 +111,10 @@ SHOPS = (
         "garden",
         "Garden and Seeds",
         "garden-and-seeds.csv",
-        "Open-pollinated seeds, grown and tested here in the valley.",
+        "Open-pollinated seeds, grown and tested here in the valley.\n\n"
+        "On two hectares by the river we keep old varieties alive that cope with our short summers. Every batch is"
+        " tested for germination before we pack it by hand.",
+        Illustration("logo-garden", "green", background="green"),
         (470_291_000, 82_874_000),
         "Nursery Path 1, Lower Valley",
         "Mo-Sa 09:00-18:00",
@@ -115,7 +126,10 @@ SHOPS = (
         "bicycles",
         "Bicycle Workshop",
         "bicycle-workshop.csv",
-        "We repair what others replace. Parts and tyres for old and new bicycles.",
+        "We repair what others replace. Parts and tyres for old and new bicycles.\n\n"
+        "Four mechanics own this workshop together. We sell only the parts that we ride ourselves, and deliver for"
+        " our neighbors by cargo bike.",
+        Illustration("logo-bicycles", "teal", background="teal"),
         (470_603_000, 83_512_000),
         "Bridge Street 3, Valley Bridge",
         "Tu-Fr 10:00-18:30; Sa 10:00-14:00",
@@ -127,7 +141,10 @@ SHOPS = (
         "household",
         "Household and Electrical",
         "household-and-electrical.csv",
-        "Everything for the house, from the lamp to the last plug.",
+        "Everything for the house, from the lamp to the last plug.\n\n"
+        "Our family has run the shop on the market square for three generations. We choose things that can be "
+        "repaired, and we keep the spare parts for them.",
+        Illustration("logo-household", "yellow", background="blue"),
         (470_377_000, 83_228_000),
         "Market Square 7, Lower Valley",
         "Mo-Sa 09:00-18:00",

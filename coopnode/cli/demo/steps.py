@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -19,6 +20,8 @@ from coopnode.cli.commands.init import create_node
 from coopnode.cli.commands.inventory_import import import_file
 from coopnode.cli.commands.search import print_listings
 from coopnode.cli.commands.shopping import print_plan
+from coopnode.cli.demo.illustrations import render_common_illustrations
+from coopnode.cli.demo.images import add_product_images
 from coopnode.cli.demo.processes import DemoFailedError, DemoNode
 from coopnode.cli.demo.shops import POSTAL_AREAS, SHOPS, get_stock_files
 from coopnode.client import (
@@ -73,9 +76,12 @@ class DemoScenario:
     def run(self) -> None:
         """Run all steps. Raises DemoFailedError if a check fails."""
         started = time.monotonic()
+        # Drawing overlaps with the steps that mostly wait for the nodes.
+        threading.Thread(target=render_common_illustrations, daemon=True).start()
         self._start_nodes()
         self._create_coop()
         self._import_inventory()
+        self._add_images()
         self._wait_for_convergence()
         self._search_catalog()
         self._create_storefront()
@@ -139,6 +145,11 @@ class DemoScenario:
                     output.print_line(
                         f"  {node.shop.name}: {output.pluralize(report.imported, 'product')} from {file.name}{skipped}"
                     )
+
+    def _add_images(self) -> None:
+        with self._timed_step("an image drawn for every product"):
+            for node in self.nodes:
+                add_product_images(node)
 
     def _wait_for_convergence(self) -> None:
         with self._timed_step("the same catalog on all five nodes"):
