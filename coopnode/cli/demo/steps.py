@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -147,9 +148,8 @@ class DemoScenario:
                     )
 
     def _add_images(self) -> None:
-        with self._timed_step("an image drawn for every product"):
-            for node in self.nodes:
-                add_product_images(node)
+        with self._timed_step("an image drawn for every product"), ThreadPoolExecutor() as executor:
+            list(executor.map(add_product_images, self.nodes))
 
     def _wait_for_convergence(self) -> None:
         with self._timed_step("the same catalog on all five nodes"):
