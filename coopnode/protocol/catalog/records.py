@@ -27,6 +27,7 @@ from coopnode.protocol.limits import (
     MAX_DEPTH,
     MAX_GROUP_BUY_SHARES,
     MAX_KEY_BYTES,
+    MAX_LEGAL_PART_BYTES,
     MAX_LOCATION_BYTES,
     MAX_NAME_BYTES,
     MAX_PRICE_MINOR,
@@ -42,13 +43,18 @@ from coopnode.protocol.limits import (
 
 LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
 RFQ, SECTION, TESTIMONIAL = "rfq", "section", "testimonial"
-GROUP_BUY, HIDDEN = "group-buy", "hidden"
+GROUP_BUY, HIDDEN, LEGAL = "group-buy", "hidden", "legal"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
     {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY, HIDDEN}
 )
 """Collections that only members may see, stored in a separate catalog (stream 1)."""
 PROFILE_KEY = b"self"
 """Key of a member's single profile record."""
+ALLERGENS = (
+    *("gluten", "crustaceans", "eggs", "fish", "peanuts", "soybeans", "milk"),
+    *("nuts", "celery", "mustard", "sesame", "sulphites", "lupin", "molluscs"),
+)
+"""The allergens of Regulation (EU) No 1169/2011, Annex II, in its order."""
 
 _LOWER = frozenset("abcdefghijklmnopqrstuvwxyz")
 _NAME_CHARS = _LOWER | frozenset("0123456789-")
@@ -258,6 +264,9 @@ _MS = validation.integer(0, 2**53)
 _COUNT = validation.integer(1, 10**9)
 _MEMBER = validation.binary(20)
 _SKU = validation.text(1, MAX_SKU_BYTES)
+_ALLERGENS = validation.array(validation.one_of(*ALLERGENS), 1, len(ALLERGENS))
+_CONTACT = validation.text(1, 500, multiline=True)
+_NOTICE = validation.text(1, 2_000, multiline=True)
 
 _ATTRIBUTES = validation.string_map(32, 100, 500)
 _MAP_CHECKS = (_ATTRIBUTES, validate_coordinates)
@@ -265,6 +274,8 @@ _MAP_CHECKS = (_ATTRIBUTES, validate_coordinates)
 
 _LISTING_REQUIRED: dict[str, validation.FieldValidator] = {"title": validation.text(1, MAX_TITLE_BYTES)}
 _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
+    "allergen_traces": _ALLERGENS,
+    "allergens": _ALLERGENS,
     "attributes": _ATTRIBUTES,
     "base_quantity": _COUNT,
     "brand": _LABEL,
@@ -273,7 +284,9 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "deposit_minor": validation.integer(0, MAX_PRICE_MINOR),
     "exemption_reason": _SHORT,
     "gtin": validate_gtin,
+    "ingredients": _NOTICE,
     "language": validation.text(2, 35),
+    "manufacturer": _CONTACT,
     "min_quantity": validation.integer(1, 10**9),
     "mpn": _LABEL,
     "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
@@ -283,6 +296,8 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "price_minor": validation.integer(0, MAX_PRICE_MINOR),
     "price_tiers": _validate_price_tiers,
     "quantity_step": validate_quantity,
+    "responsible_person": _CONTACT,
+    "safety_information": _NOTICE,
     "tags": validation.array(_LABEL, 1, 32),
     "tax_bp": validate_tax_rate,
     "tax_category": validation.one_of("E", "O"),
@@ -315,6 +330,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "url": validate_url,
         },
     ),
+    LEGAL: ({"text": validation.text(1, MAX_LEGAL_PART_BYTES, multiline=True)}, {}),
     STOREFRONT: (
         {"name": _NAME},
         {"color": validation.integer(0, 0xFFFFFF), "logo": validation.binary(32), "text": _TEXT},

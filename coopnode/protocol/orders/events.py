@@ -12,7 +12,7 @@ from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
-from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog import legal_texts, records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import (
     PRICE_PLACES,
@@ -47,6 +47,8 @@ class OrderEventKind(StrEnum):
     PLACE_ORDER = "place_order"
     RECEIVE = "receive"
     REQUEST_RETURN = "request_return"
+    WITHDRAW = "withdraw"
+    """A consumer's statement of withdrawal. Cancels what has not shipped and requests the return of the rest."""
     DISPUTE = "dispute"
     CLOSE_DISPUTE = "close_dispute"
     """Also withdraws any open return requests."""
@@ -132,6 +134,15 @@ _LINES = validation.array(validation.tuple_of(("line", _LINE), ("quantity", _QUA
 _PEPPOL = validation.text(6, 60)
 """A Peppol ID: scheme (EAS), ":", identifier."""
 _DAYS = validation.tuple_of(("min", validation.integer(0, 365)), ("max", validation.integer(0, 365)))
+_LEGAL_TEXTS = validation.array(
+    validation.tuple_of(
+        ("kind", validation.one_of(*legal_texts.LegalTextKind)),
+        ("language", legal_texts.validate_language),
+        ("digest", validation.binary(32)),
+    ),
+    1,
+    len(legal_texts.LegalTextKind),
+)
 
 
 def _map_schema(
@@ -244,6 +255,7 @@ EVENT_SCHEMAS: dict[
             "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member
             "language": validation.text(2, 35),
+            "legal": _LEGAL_TEXTS,  # the seller's texts that the buyer was shown
             "place": records.validate_coordinates,  # approximate destination, for shipping rates
             "group_buy": _SKU,  # a share of this group buy, quoted after the organizer has bought
             "postcode": validation.text(1, 16),
@@ -270,6 +282,7 @@ EVENT_SCHEMAS: dict[
             "export": validation.boolean,  # tax-free because the goods leave the EU
             "fee_bp": _BP,  # the co-op's fee as voted at `block`, paid by the seller
             "fee_payer": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share
+            "legal": _LEGAL_TEXTS,  # the seller's texts that apply to the order
             "reserved_until_ms": _MS,  # when the stock reservation expires
             "unavailable": validation.array(
                 validation.tuple_of(("sku", _SKU), ("reason", _SHORT_TEXT)), 1, MAX_ORDER_LINES
@@ -325,6 +338,7 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "shipment": _SHIPMENT_NUMBER, "text": _TEXT}),
     OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"reason": validation.text(1, 500)}),  # the reason is optional
+    OrderEventKind.WITHDRAW: ({}, {"acknowledged": validation.boolean, "lines": _LINES}),
     OrderEventKind.RECEIVE_RETURN: ({"lines": _LINES}, {"restock": validation.boolean, "text": _TEXT}),
     OrderEventKind.INVOICE: (
         {"number": _SHORT_TEXT, "issued_ms": _MS},

@@ -27,8 +27,11 @@ from coopnode.protocol.orders.models import (
 from coopnode.protocol.orders.quantities import add_quantities, check_deposits, select_quantities
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, StatusRule
 
-_OUTDATING_EVENTS = frozenset({OrderEventKind.CANCEL, OrderEventKind.SHIPMENT, OrderEventKind.RECEIVE_RETURN})
+_OUTDATING_EVENTS = frozenset(
+    {OrderEventKind.CANCEL, OrderEventKind.WITHDRAW, OrderEventKind.SHIPMENT, OrderEventKind.RECEIVE_RETURN}
+)
 """Events that change the quantities on which a pending amendment is based."""
+_MAX_QUANTITY = 10**9
 
 
 def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
@@ -188,6 +191,17 @@ def _on_request_return(order: OrderState, body: EventBody, _: bytes) -> OrderSta
     return add_quantities(order, "returning", select_quantities(order, body, available))
 
 
+def _on_withdraw(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    # The seller may have shipped or canceled meanwhile. That must not void the statement, so no quantity is too high.
+    quantities = select_quantities(order, body, [_MAX_QUANTITY] * len(order.lines))
+    canceled, returning = {}, {}
+    for number, quantity in quantities.items():
+        line = order.lines[number]
+        canceled[number] = min(quantity, line.unfulfilled)
+        returning[number] = min(quantity - canceled[number], line.fulfilled - line.returned - line.returning)
+    return add_quantities(add_quantities(order, "canceled", canceled), "returning", returning)
+
+
 def _on_receive_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     quantities = select_quantities(order, body, [line.fulfilled - line.returned for line in order.lines])
     updated = add_quantities(order, "returned", quantities)
@@ -220,6 +234,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderSt
     OrderEventKind.SHIPMENT: _on_shipment,
     OrderEventKind.RECEIVE: _on_receive,
     OrderEventKind.REQUEST_RETURN: _on_request_return,
+    OrderEventKind.WITHDRAW: _on_withdraw,
     OrderEventKind.RECEIVE_RETURN: _on_receive_return,
     OrderEventKind.INVOICE: invoices.apply_invoice,
     OrderEventKind.CREDIT_NOTE: invoices.apply_credit_note,

@@ -76,6 +76,9 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
         REQUESTED, QUOTED, ORDERED, ACCEPTED, target=StatusRule.FROM_QUANTITIES
     ),
     (SELLER, OrderEventKind.CANCEL): _allow_from(ACCEPTED, target=StatusRule.FROM_QUANTITIES),
+    (BUYER, OrderEventKind.WITHDRAW): _allow_from(
+        REQUESTED, QUOTED, ORDERED, *_CONFIRMED, target=StatusRule.FROM_QUANTITIES
+    ),
     (SELLER, OrderEventKind.AMEND): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
     (BUYER, OrderEventKind.ACCEPT_AMENDMENT): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
     (BUYER, OrderEventKind.REJECT_AMENDMENT): _allow_from(*_CONFIRMED),

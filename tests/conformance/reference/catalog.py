@@ -47,6 +47,10 @@ def check_alphabet(value: Any, alphabet: str, low: int, high: int) -> None:
 UPPER, DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "0123456789"
 URL = text_field(1, 500, ("https://", "http://"))
 SHORT_TEXT = text_field(1, 100)
+ALLERGEN_NAMES = (
+    "gluten crustaceans eggs fish peanuts soybeans milk nuts celery mustard sesame sulphites lupin molluscs"
+)
+ALLERGENS = array_of(1, 14, one_of(*ALLERGEN_NAMES.split()))
 
 
 def check_gtin(value: Any) -> None:
@@ -91,6 +95,12 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         {"title": text_field(1, 500)},
         {
             "attributes": check_attributes,
+            "allergens": ALLERGENS,
+            "allergen_traces": ALLERGENS,
+            "ingredients": text_field(1, 2000, multiline=True),
+            "manufacturer": text_field(1, 500, multiline=True),
+            "responsible_person": text_field(1, 500, multiline=True),
+            "safety_information": text_field(1, 2000, multiline=True),
             "brand": SHORT_TEXT,
             "mpn": SHORT_TEXT,
             "category": array_of(1, 8, SHORT_TEXT),
@@ -121,6 +131,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "weight_g": integer(0, 10**9),
         },
     ),
+    "legal": ({"text": text_field(1, 16000, multiline=True)}, {}),
     "stock": ({"updated_at_ms": MS}, {"quantity_milli": integer(0, 10**15), "available": boolean}),
     "profile": (
         {"name": text_field(1, 120)},

@@ -128,6 +128,8 @@ SELLER_DETAILS = open_map(
     },
 )
 STOREFRONT = open_map({"member": binary(20), "storefront": text_field(1, 96)}, {})
+LEGAL_KIND = one_of("imprint", "terms", "privacy", "withdrawal")
+LEGAL = array_of(1, 4, tuple_of(LEGAL_KIND, lambda value: check_alphabet(value, UPPER.lower(), 2, 3), binary(32)))
 EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "request_quote": (
         {"items": array_of(1, 1000, tuple_of(SKU, QUANTITY))},
@@ -137,6 +139,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "for_group_buy": SKU,
             "guest": boolean,
             "language": text_field(2, 35),
+            "legal": LEGAL,
             "place": check_coordinates,
             "group_buy": SKU,
             "postcode": text_field(1, 16),
@@ -160,6 +163,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "export": boolean,
             "fee_bp": TAX,
             "fee_payer": binary(20),
+            "legal": LEGAL,
             "reserved_until_ms": MS,
             "unavailable": array_of(1, 1000, tuple_of(SKU, SHORT_TEXT)),
             "on_statement": boolean,
@@ -207,6 +211,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     ),
     "receive": ({}, {"lines": LINES, "shipment": integer(1, 1000), "text": TEXT}),
     "request_return": ({"lines": LINES}, {"reason": text_field(1, 500)}),
+    "withdraw": ({}, {"acknowledged": boolean, "lines": LINES}),
     "receive_return": ({"lines": LINES}, {"restock": boolean, "text": TEXT}),
     "complete": ({}, {}),
     "invoice": (
@@ -251,6 +256,7 @@ TRANSITIONS = {
     "seller reject_amendment": (ACCEPTED_STATES, ""),
     "seller shipment": (ACCEPTED_STATES, "goods"),
     "buyer receive": (ACCEPTED_STATES, "goods"),
+    "buyer withdraw": (f"requested quoted ordered {ACCEPTED_STATES}", "goods"),
     "buyer request_return": (ACCEPTED_STATES, ""),
     "seller receive_return": (ACCEPTED_STATES, "goods"),
     "seller complete": ("shipped received", "completed"),
@@ -595,6 +601,14 @@ def do_request_return(order: Order, body: dict[str, Any], _: bytes) -> None:
     add_to_counter(order, "returning", select_quantities(order, body, returnable))
 
 
+def do_withdraw(order: Order, body: dict[str, Any], _: bytes) -> None:
+    chosen = select_quantities(order, body, [10**9 for _ in order["lines"]])
+    for line, quantity in zip(order["lines"], chosen, strict=True):
+        stopped = min(quantity, unshipped(line))
+        line["canceled"] += stopped
+        line["returning"] = min(line["returning"] + quantity - stopped, line["fulfilled"] - line["returned"])
+
+
 def do_receive_return(order: Order, body: dict[str, Any], _: bytes) -> None:
     chosen = select_quantities(
         order, body, map_lines(order, lambda item: Fraction(item["fulfilled"] - item["returned"]))
@@ -750,7 +764,7 @@ def apply_event(order: Order, side: str, body: dict[str, Any], message_id: bytes
     require(order["status"] in allowed.split(), "invalid_transition")
     changed: Order = deep_copy(order)
     globals()[f"do_{event}"](changed, body, message_id)
-    if event in ("cancel", "shipment", "receive_return") and changed["lines"] != order["lines"]:
+    if event in ("cancel", "withdraw", "shipment", "receive_return") and changed["lines"] != order["lines"]:
         changed["pending"] = None
     changed["status"] = status_from_lines(changed) if target == "goods" else target or order["status"]
     return changed

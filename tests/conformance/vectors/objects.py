@@ -780,6 +780,12 @@ def build_statement_vectors() -> list[Vector]:
 
 def build_record_vectors() -> list[Vector]:
     listing: dict[str, Any] = {
+        "allergen_traces": ["sesame", "nuts"],
+        "allergens": ["gluten"],
+        "ingredients": "Rye flour, water, salt",
+        "manufacturer": "Anna\nQuay 1",
+        "responsible_person": "Bert",
+        "safety_information": "Hard crust.",
         "attributes": {"color": "rot", "size": "XL"},
         "brand": "Anna",
         "category": ["Food", "Bread"],
@@ -822,6 +828,12 @@ def build_record_vectors() -> list[Vector]:
     add_case("short listing", "a title is enough", "listing", b"1", {"title": "x"})
     add_case("later listing", "unknown fields are ignored", "listing", b"1", {"title": "x", "zzz": [1, {"a": None}]})
     invalid_values: dict[str, list[Any]] = {
+        "allergen_traces": [["Milk"]],
+        "allergens": [[], ["wheat"], "milk"],
+        "ingredients": [""],
+        "manufacturer": ["a" * 501],
+        "responsible_person": [""],
+        "safety_information": [1],
         "attributes": [{"": "a"}, {"a": 1}, {"a" * 101: ""}, {"a": "b" * 501}, {f"{i:02}": "" for i in range(33)}, []],
         "brand": ["", "a" * 101, 1],
         "category": [[], ["a"] * 9, "a"],
@@ -1058,6 +1070,8 @@ def build_record_vectors() -> list[Vector]:
     for field in ("budget_minor", "currency"):
         incomplete = {name: item for name, item in help_request.items() if name != field}
         add_case(f"RFQ without {field}", "both or neither", "rfq", b"rye", incomplete, "record_value")
+    add_case("legal text", "the first part", "legal", b"terms/de/0", {"text": "# AGB\nEs gilt"})
+    add_case("legal text, empty", "a part has text", "legal", b"terms/de/0", {"text": ""}, "record_value")
     add_case("unknown collection", "kept and passed on", "menu", bytes(range(96)), {"x": 1})
     add_case("unknown collection, no map", "a value is a map", "menu", b"x", 1, "record_value")
     add_case("key of 97 bytes", "too long", "menu", bytes(97), {}, "record_key")

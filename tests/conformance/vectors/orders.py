@@ -184,6 +184,11 @@ def build_order_vectors() -> list[Vector]:
         "and received by the seller",
         make_shipped().from_buyer("request_return", lines=partial).from_seller("receive_return", lines=[[0, 1]]),
     )
+    half_shipped = make_accepted().from_seller("shipment", shipment=1, status="shipped", lines=partial)
+    add_case("withdrawn", "canceled as far as it has not shipped", half_shipped.from_buyer("withdraw"))
+    add_case("withdrawn in part", "unshipped goods first", half_shipped.from_buyer("withdraw", lines=[[0, 5]]))
+    add_case("withdrawn, too many", "limited to what is left", make_shipped().from_buyer("withdraw", lines=[[1, 9]]))
+    add_case("legal texts", "named by the quote", make_quoted(legal=[["terms", "de", bytes(32)]]))
     add_case(
         "lost in transit",
         "everything counts as returned",

@@ -61,6 +61,8 @@ const keyword = (...choices) => matching(new RegExp(`^(${choices.join("|")})$`))
 const validateCurrency = matching(/^[A-Z]{3}$/);
 const validateMember = binary(20);
 const validateSku = text(1, 64);
+const ALLERGENS = "gluten crustaceans eggs fish peanuts soybeans milk nuts celery mustard sesame sulphites lupin molluscs";
+const validateAllergens = array(1, 14, keyword(...ALLERGENS.split(" ")));
 
 const MONEY_FIELDS = ["fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"];
 
@@ -69,6 +71,12 @@ const RECORD_SCHEMAS = {
     required: { title: text(1, 500) },
     optional: {
       attributes: validateAttributes,
+      allergens: validateAllergens,
+      allergen_traces: validateAllergens,
+      ingredients: multilineText(1, 2000),
+      manufacturer: multilineText(1, 500),
+      responsible_person: multilineText(1, 500),
+      safety_information: multilineText(1, 2000),
       brand: text(1, 100),
       category: array(1, 8, text(1, 100)),
       currency: validateCurrency,
@@ -101,6 +109,7 @@ const RECORD_SCHEMAS = {
     crossCheck: (fields) =>
       "price_minor" in fields === "currency" in fields && (!("price_tiers" in fields) || "price_minor" in fields),
   },
+  legal: { required: { text: multilineText(1, 16000) }, optional: {} },
   stock: {
     required: { updated_at_ms: integer(0, MAX_MS) },
     optional: { quantity_milli: integer(0, MAX_AMOUNT), available: boolean },

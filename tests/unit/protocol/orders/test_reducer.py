@@ -162,6 +162,15 @@ def test_buyer_can_cancel_only_unshipped_quantities(accepted_order: OrderHarness
     assert accepted_order.send(OrderSide.BUYER, "cancel") is RejectionReason.INVALID_TRANSITION
 
 
+def test_withdrawal_cancels_unshipped_goods_first_and_returns_the_rest(accepted_order: OrderHarness) -> None:
+    assert accepted_order.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped", lines=[[0, 4]]) is None
+    assert accepted_order.send(OrderSide.BUYER, "withdraw", lines=[[0, 3]]) is None
+    assert [get_line_counts(accepted_order, name) for name in ("canceled", "returning")] == [[2, 0], [1, 0]]
+    assert accepted_order.send(OrderSide.BUYER, "withdraw") is None
+    assert [get_line_counts(accepted_order, name) for name in ("canceled", "returning")] == [[2, 2], [4, 0]]
+    assert get_status(accepted_order) is OrderStatus.SHIPPED
+
+
 def test_returned_items_are_counted_once(accepted_order: OrderHarness) -> None:
     ship(accepted_order)
     assert accepted_order.send(OrderSide.BUYER, "request_return", lines=[[0, 4]], reason="Wet") is None
