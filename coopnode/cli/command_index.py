@@ -44,6 +44,7 @@ TOPICS = {
         "payment": CommandEntry("payment:payment", "Manage payment methods and refund card payments."),
         "bank": CommandEntry("bank:bank", "Match bank statements with orders, and create transfer files."),
         "tax": CommandEntry("tax:tax", "Manage tax rates by destination."),
+        "legal": CommandEntry("legal:legal", "Manage your imprint, terms, privacy notice and withdrawal policy."),
         "guest": CommandEntry("guest:guest", "Limit guest orders, or erase a guest's data."),
         "pickup-route": CommandEntry(
             "pickup_route:pickup_route", "Collect a buyer's orders from several sellers and deliver them."

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.protocol.catalog.office_records import PUBLIC_OFFICE_COLLECTIONS
-from coopnode.protocol.catalog.records import MEMBERS_ONLY_COLLECTIONS, PROFILE
+from coopnode.protocol.catalog.records import LEGAL, MEMBERS_ONLY_COLLECTIONS, PROFILE
 from coopnode.protocol.catalog.replica_modes import CollectionFilter, ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.limits import LEAF_ENTRIES
@@ -28,7 +28,7 @@ MAX_MEMBERS_RECORDS = 65_536
 Enough for about five years of trade with a thousand members.
 """
 MAX_SHARED_BYTES = 4 * 1024 * 1024
-"""Size limit for guides or brands that are stored although out of scope: a few hundred versions per editor."""
+"""Size limit for guides, brands or legal texts that are stored although out of scope."""
 EARTH_RADIUS_KM = 6371.0
 _COUNTRY_PATTERN = re.compile("[A-Za-z]{2}")
 _ID_PREFIX_PATTERN = re.compile("[0-9a-f]{6,40}")
@@ -126,7 +126,7 @@ def _reject_all(_name: str, _summary: SubtreeSummary) -> bool:
 def _is_always_replicated(name: str, summary: SubtreeSummary) -> bool:
     if name in MEMBERS_ONLY_COLLECTIONS:
         return summary.count <= MAX_MEMBERS_RECORDS
-    if name in PUBLIC_OFFICE_COLLECTIONS:
+    if name in PUBLIC_OFFICE_COLLECTIONS or name == LEGAL:
         return summary.size <= MAX_SHARED_BYTES
     return name == PROFILE and summary.count <= MAX_PROFILE_RECORDS
 

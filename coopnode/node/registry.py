@@ -41,6 +41,7 @@ from coopnode.sales.discounts import price_lists
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.guests import operations as guest_operations
 from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.legal import operations as legal_operations
 from coopnode.sales.orders import (
     commissions,
     csv_export,
@@ -97,6 +98,7 @@ OPERATIONS: Mapping[str, RpcOperation] = {
         *discount_operations.OPERATIONS,
         *group_buy_operations.OPERATIONS,
         *invoice_operations.OPERATIONS,
+        *legal_operations.OPERATIONS,
         *order_operations.OPERATIONS,
         *amendment_operations.OPERATIONS,
         *pick_list.OPERATIONS,

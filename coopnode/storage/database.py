@@ -29,6 +29,7 @@ from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
 from coopnode.storage.tables.inventory import InventoryTable
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
+from coopnode.storage.tables.legal_texts import LegalTextTable
 from coopnode.storage.tables.listing_reports import ListingReportTable
 from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
@@ -113,6 +114,7 @@ class Transaction:
     relay: RelayTable
     orders: OrderTable
     issued_invoices: IssuedInvoiceTable
+    legal_texts: LegalTextTable
     api_tokens: ApiTokenTable
     webhooks: WebhookTable
     payment_tasks: PaymentTaskTable
@@ -306,6 +308,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         RelayTable(connection),
         OrderTable(connection),
         IssuedInvoiceTable(connection),
+        LegalTextTable(connection),
         ApiTokenTable(connection),
         WebhookTable(connection),
         PaymentTaskTable(connection),

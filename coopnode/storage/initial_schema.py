@@ -479,6 +479,16 @@ CREATE TABLE issued_invoices (
     PRIMARY KEY (issued_ms, number, kind)
 ) STRICT, WITHOUT ROWID;
 
+-- The versions of sellers' legal texts that orders refer to.
+CREATE TABLE legal_texts (
+    member BLOB NOT NULL,
+    kind TEXT NOT NULL,
+    digest BLOB NOT NULL,
+    language TEXT NOT NULL,
+    content TEXT NOT NULL,
+    PRIMARY KEY (member, kind, digest)
+) STRICT;
+
 -- Bearer tokens for the admin API.
 CREATE TABLE api_tokens (
     token_hash BLOB PRIMARY KEY,

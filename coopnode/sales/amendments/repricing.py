@@ -32,6 +32,7 @@ from coopnode.sales.orders.tax_exemptions import SHARED_ORDER_FIELDS
 
 Quantities = Mapping[str, Quantity]
 """The quantity to supply, by SKU."""
+_CANCELING_EVENTS = (OrderEventKind.CANCEL, OrderEventKind.WITHDRAW)
 
 
 class _AmendmentTerms(SellerTerms):
@@ -108,7 +109,7 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> Json |
             continue
         if event.kind in (OrderEventKind.AMEND, OrderEventKind.ACCEPT_AMENDMENT):
             canceled.clear()  # the prices already reflect these
-        elif event.kind is OrderEventKind.CANCEL and event.side is OrderSide.BUYER:
+        elif event.kind in _CANCELING_EVENTS and event.side is OrderSide.BUYER:
             rest = get_quantities(state)
             canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
     draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
@@ -148,7 +149,7 @@ def _has_new_cancellation(order: OrderState) -> bool:
     for event in reversed(order.history):
         if event.side is OrderSide.SELLER:
             break
-        if event.kind is OrderEventKind.CANCEL and event.reason is None:
+        if event.kind in _CANCELING_EVENTS and event.reason is None:
             return True
     return False
 

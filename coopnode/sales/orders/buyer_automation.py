@@ -26,6 +26,7 @@ from coopnode.protocol.orders.group_buys import GROUP_BUY
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, quote_matches_request
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import customers
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.payments import methods as payment_methods
@@ -91,6 +92,10 @@ def request_quote(
         "items": [[sku, encode_decimal(quantity)] for sku, quantity in items],
         **request_fields,
     }
+    language = str(request_fields.get("language", ""))
+    body |= legal_texts.build_event_fields(
+        legal_texts.archive_current_texts(mailbox.tx, mailbox.context, seller, language)
+    )
     if seat == GUEST_SEAT:
         body["guest"] = True
     if price_limit is not None and (price_limit.shipping_method or price_limit.collector_id):
@@ -172,7 +177,7 @@ def _is_request_recent(order: OrderState, now_ms: int) -> bool:
 def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
     """Return the index of the shipping method to order with automatically, or None if the buyer must decide.
 
-    The quote must match the request, offer the chosen payment method and stay within the buyer's price limit.
+    The quote must match the request and its legal texts, offer the chosen payment method and stay within the limit.
     """
     if order.status is not OrderStatus.QUOTED or order.quote is None or order.request is None:
         return None
@@ -182,6 +187,8 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
         )
         return 0 if is_authorized else None
     if order.quote.get("unavailable") or not quote_matches_request(order.quote, order.request):
+        return None
+    if order.quote.get("legal") != order.request.get("legal"):
         return None
     method_index = find_shipping_method(
         order, authorization.shipping_method, can_ship=_has_shipping_address(authorization)

@@ -128,6 +128,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Received") + _format_partial_suffix(order, body)
         case OrderEventKind.REQUEST_RETURN:
             return _("Return requested") + _format_partial_suffix(order, body)
+        case OrderEventKind.WITHDRAW:
+            return _("Withdrawn from the contract") + _format_partial_suffix(order, body)
         case OrderEventKind.RECEIVE_RETURN:
             return _("Return received") + _format_partial_suffix(order, body)
         case OrderEventKind.INVOICE:
@@ -244,6 +246,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.COMMENT: _("{order}: the customer sent you a message.", order=order_label),
             OrderEventKind.RECEIVE: _("{order}: the customer received the goods.", order=order_label),
             OrderEventKind.REQUEST_RETURN: _("{order}: the customer requested a return.", order=order_label),
+            OrderEventKind.WITHDRAW: _("{order}: the customer withdrew from the contract.", order=order_label),
             OrderEventKind.DISPUTE: _("{order}: the customer reported a problem.", order=order_label),
             OrderEventKind.CLOSE_DISPUTE: _("{order}: the customer marked the problem as resolved.", order=order_label),
             OrderEventKind.REPORT_PAYMENT: _("{order}: the customer reported a payment.", order=order_label),

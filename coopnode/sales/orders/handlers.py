@@ -24,6 +24,7 @@ from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.guests import expiry
 from coopnode.sales.guests import messages as guest_messages
+from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import (
     buyer_automation,
     commissions,
@@ -81,6 +82,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     ]
     for side, member_id in sides:
         _index_order(mailbox, thread_id, order, side, member_id)
+    legal_texts.archive_quoted_texts(mailbox, order)
     treasury_reporting.record_order_sales(mailbox, thread_id, order)
     _set_timer(mailbox, thread_id, order)
     commissions.record_commission(mailbox, thread_id, order)

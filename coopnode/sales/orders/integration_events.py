@@ -21,6 +21,7 @@ ORDER_EVENT_TYPES = {
     OrderEventKind.INVOICE: "order.invoice_issued",
     OrderEventKind.CREDIT_NOTE: "order.credit_note_issued",
     OrderEventKind.REQUEST_RETURN: "order.return_requested",
+    OrderEventKind.WITHDRAW: "order.withdrawn",
     OrderEventKind.RECEIVE_RETURN: "order.return_received",
     OrderEventKind.COMPLETE: "order.completed",
 }

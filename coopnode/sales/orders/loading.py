@@ -46,7 +46,7 @@ def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
     customer: dict[str, Any] = {}
     for event in order.history:
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
-            customer |= _load_private_part(mailbox, event)
+            customer |= load_private_part(mailbox, event)
     return customer
 
 
@@ -69,13 +69,14 @@ def load_detached_text(mailbox: MessageBox, event: OrderEvent) -> str:
     """Return the text in an event's private part, or "" if there is none or it was erased."""
     if events.DETACHED_TEXT not in (event.message.body.get("text"), event.message.body.get("reason")):
         return ""
-    text = _load_private_part(mailbox, event).get("text")
+    text = load_private_part(mailbox, event).get("text")
     with suppress(ProtocolError):
         events.parse_event_kind({"event": events.OrderEventKind.COMMENT.value, "text": text})
         return str(text)
     return ""
 
 
-def _load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
+def load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
+    """Return an event's private part, unvalidated; {} if it has none or it was erased."""
     stored = None if event.message.private_hash is None else mailbox.tx.messages.get(event.message.message_id)
     return {} if stored is None else messages_module.decode_private_part(event.message, stored.private)

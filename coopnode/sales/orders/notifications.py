@@ -30,6 +30,7 @@ NOTIFIABLE_EVENTS = {
             OrderEventKind.COMMENT,
             OrderEventKind.RECEIVE,
             OrderEventKind.REQUEST_RETURN,
+            OrderEventKind.WITHDRAW,
             OrderEventKind.DISPUTE,
             OrderEventKind.CLOSE_DISPUTE,
             OrderEventKind.REPORT_PAYMENT,

@@ -75,8 +75,9 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {
     OrderEventKind.QUOTE,
     OrderEventKind.PAYMENT_LINK,
     OrderEventKind.AMEND,
+    OrderEventKind.WITHDRAW,
 }
-"""Events that a user can send. Quote requests, quotes and payment links are automatic; amendments are drafted."""
+"""Events that a user can send as they are. The others are automatic or have an operation of their own."""
 
 
 STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {

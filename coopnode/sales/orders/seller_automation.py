@@ -28,6 +28,7 @@ from coopnode.sales.guests import expiry
 from coopnode.sales.guests import limits as guest_limits
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.invoices import issuing
+from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import commissions, customers, notifications, pricing, reservations
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
@@ -154,11 +155,14 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     ):  # commissions are between members, even if the buyer is a guest
         body["commission"] = {**draft.commission, "on_statement": True}
     body |= payment_methods.build_quote_fields(tx, context, thread_id, order, body)
+    texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))
+    body |= legal_texts.build_event_fields(texts)
     try:
         order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:  # an invalid quote would be resent forever
         body = {"event": events.OrderEventKind.REJECT.value, "reason": f"Cannot create a quote: {error.detail}."}
-    _send_event(mailbox, thread_id, order, body)
+        texts = []
+    _send_event(mailbox, thread_id, order, body, legal_texts.build_private_part(texts, order.request))
 
 
 def check_can_accept(
@@ -213,5 +217,13 @@ def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
     )
 
 
-def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: dict[str, object]) -> None:
-    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])
+def _send_event(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    body: dict[str, object],
+    private: Mapping[str, object] | None = None,
+) -> None:
+    mailbox.send(
+        events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1], private=private
+    )

@@ -1,4 +1,4 @@
-"""The editor for the site operator's legal pages."""
+"""The editor for the member's legal texts."""
 
 from __future__ import annotations
 
@@ -7,47 +7,56 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
-from coopnode.catalog.queries import CatalogReader
-from coopnode.common.schemas import Json
-from coopnode.node.legal_pages import MAX_LEGAL_PAGE_LENGTH, LegalPage, load_legal_page, save_legal_page
-from coopnode.storage import Transaction
+from coopnode.common.i18n import LANGUAGES, get_locale
+from coopnode.protocol.catalog.legal_texts import LegalTextKind
+from coopnode.sales.legal.operations import DISCLAIMER, MAX_TEXT_BYTES
+from coopnode.sales.legal.rpc_schemas import GetLegalTemplate, ListLegalTexts, SetLegalText
+from coopnode.sales.legal.texts import HEADINGS
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware.redirects import see_other
 
-MAX_FORM_BYTES = len(LegalPage) * MAX_LEGAL_PAGE_LENGTH * 12
-"""A character takes up to 12 bytes when it is percent-encoded."""
+PATH = "/admin/legal"
+MAX_FORM_BYTES = 10 * MAX_TEXT_BYTES
+"""Leaves room for percent-encoding, and for a text that is too long to be shown again with its error."""
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the editor."""
 
     async def show_editor(request: web.Request) -> web.StreamResponse:
-        """Show the editor for the imprint, the terms and the privacy notice."""
-        return await render(request, {}, FormErrors())
+        """Show one text in one language or, with `template`, a draft for it."""
+        form = {name: request.query.get(name, "") for name in ("kind", "language")}
+        if "template" in request.query:
+            form["text"] = (await admin.node.execute(GetLegalTemplate(form["kind"], form["language"]))).text
+        return await render(request, form, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            return {
-                "form": {page.value: form.get(page, load_legal_page(tx, page)) for page in LegalPage},
-                "errors": errors,
-                "retention_days": admin.node.context.config.guest_retention_days,
-            }
+        result = await admin.node.execute(ListLegalTexts())
+        texts = {(text.kind, text.language): text.text for text in result.texts}
+        kind = form["kind"] if form.get("kind") in HEADINGS else LegalTextKind.IMPRINT
+        language = form.get("language", "")[:3].lower() or get_locale()
+        values = {
+            "headings": HEADINGS,
+            "texts": texts,
+            "text_languages": list(dict.fromkeys([*LANGUAGES, *(text.language for text in result.texts), language])),
+            "form": {"kind": kind, "language": language, "text": form.get("text", texts.get((kind, language), ""))},
+            "errors": errors,
+            "disclaimer": DISCLAIMER if "template" in request.query else None,
+            "publication": result.publication,
+        }
+        return await admin.render_page(
+            request, "admin/legal_pages.html", lambda *_: values, status=400 if errors else 200
+        )
 
-        return await admin.render_page(request, "admin/legal_pages.html", build, status=400 if errors else 200)
+    async def save_text(request: web.Request, form: Form) -> web.StreamResponse:
+        """Publish a legal text, or remove it if it is empty."""
+        kind, language, errors = form.get("kind", ""), form.get("language", ""), FormErrors()
+        with errors.catch("text"):
+            await admin.node.execute(SetLegalText(kind, language, form.get("text", "")))
+        if errors:
+            return await render(request, form, errors)
+        return see_other(PATH, done="saved", kind=kind, language=language)
 
-    async def save_pages(request: web.Request, form: Form) -> web.StreamResponse:
-        """Publish the legal pages."""
-
-        def save(tx: Transaction) -> None:
-            for page in LegalPage:
-                if page in form:
-                    save_legal_page(tx, page, form[page])
-
-        errors = FormErrors()
-        with errors.catch():
-            await admin.node.write(save)
-        return await render(request, form, errors) if errors else see_other("/admin/legal", done="saved")
-
-    yield admin.page_route("/admin/legal", show_editor, Permission.SETTINGS_READ)
-    yield admin.form_route("/admin/legal", save_pages, Permission.SETTINGS_WRITE, max_bytes=MAX_FORM_BYTES)
+    yield admin.page_route(PATH, show_editor, Permission.SETTINGS_READ)
+    yield admin.form_route(PATH, save_text, Permission.SETTINGS_WRITE, max_bytes=MAX_FORM_BYTES)

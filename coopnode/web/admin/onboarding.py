@@ -14,10 +14,11 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.node.connectivity.address_test import is_publicly_reachable
 from coopnode.node.connectivity.models import ConnectivityReport
-from coopnode.node.legal_pages import LegalPage, load_legal_page
 from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.sales.invoices.requirements import list_missing_settings
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.sales.legal.texts import load_texts
 from coopnode.sales.payments.methods import load_payment_methods
 from coopnode.sales.shipping.operations import list_shipping_methods
 from coopnode.sales.shipping.rpc_schemas import ListShippingMethods
@@ -60,7 +61,7 @@ def get_checklist(
         "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods),
         "payment": bool(load_payment_methods(tx)),
         "invoices": not list_missing_settings(get_issuer(tx, context, load_invoice_settings(tx))),
-        "legal": all(load_legal_page(tx, page) for page in LegalPage),
+        "legal": {text.kind for text in load_texts(tx, context, context.member_id)} == set(LegalTextKind),
         "address": is_publicly_reachable(tx, report),
         "backup": node.backups.failure is None and bool(node.backups.list_backups()),
     }

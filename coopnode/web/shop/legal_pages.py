@@ -1,4 +1,4 @@
-"""The site operator's imprint, terms and privacy notice, and the page that an invitation link opens."""
+"""The legal pages of the site's operator and of each seller, and the page that an invitation link opens."""
 
 from __future__ import annotations
 
@@ -7,30 +7,66 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.i18n import get_locale
 from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
 from coopnode.governance.guide_markup import parse_markup
-from coopnode.node.legal_pages import LegalPage, load_legal_page
 from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.catalog.legal_texts import LegalTextKind
+from coopnode.sales.legal import texts as legal_texts
+from coopnode.sales.legal.privacy import list_privacy_facts
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.shop import cart, order_history
+
+_DAY_S = 86_400
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
     """Return the routes of the legal pages and of invitation links."""
 
     async def show_legal_page(request: web.Request) -> web.StreamResponse:
-        """Show one of the site operator's legal pages."""
-        page = LegalPage(request.path.lstrip("/"))
+        """Show a member's legal text: the current one, or with `version` the one that an order names."""
+        kind, version = request.path.rpartition("/")[2], request.query.get("version", "")
+        is_site = "member" not in request.match_info
+        member_id = node.context.member_id if is_site else parse_member_id(request.match_info["member"])
 
-        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            return {"page": page, "text": load_legal_page(tx, page), "parse_markup": parse_markup}
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            translations = [text for text in legal_texts.load_texts(tx, node.context, member_id) if text.kind == kind]
+            if version:  # it stays readable even if the seller has left
+                shown = [legal_texts.load_version(tx, member_id, kind, version)]
+            else:
+                if not is_site:
+                    catalog.require_shown_member(member_id)
+                shown = legal_texts.select_texts(translations, request.query.get("language") or get_locale())
+            has_facts = kind == LegalTextKind.PRIVACY and member_id == node.context.member_id and not version
+            return {
+                "kind": kind,
+                "headings": legal_texts.HEADINGS,
+                "base_path": request.path.rpartition("/")[0],
+                "member": member_id.hex(),
+                "member_name": catalog.get_member_name(member_id),
+                "text": shown[0] if shown else None,
+                "translations": translations,
+                "version": version,
+                "facts": list_privacy_facts(tx, node.context.config) if has_facts else (),
+                "cookie_days": {
+                    "cart": cart.CART_COOKIE_MAX_AGE_S // _DAY_S,
+                    "orders": order_history.COOKIE_MAX_AGE_S // _DAY_S,
+                },
+                "parse_markup": parse_markup,
+            }
 
-        return await render_page(node, cache, request, "shop/legal_page.html", build, cacheable=True)
+        response = await render_page(node, cache, request, "shop/legal_page.html", build)
+        if version:
+            response.headers["X-Robots-Tag"] = "noindex"
+        return response
 
     async def show_invitation(request: web.Request) -> web.StreamResponse:
         """Explain how to use an invitation link. The invitation is in the fragment, which browsers never send."""
         return await render_page(node, cache, request, "shop/invitation.html", lambda _tx, _catalog: {})
 
-    for page in LegalPage:
-        yield web.get(f"/{page}", show_legal_page)
+    for kind in LegalTextKind:
+        yield web.get(f"/{kind}", show_legal_page)
+        yield web.get(f"/members/{{member}}/{kind}", show_legal_page)
     yield web.get("/join", show_invitation)

@@ -65,6 +65,9 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
+    "legal.list": {},
+    "legal.set": {"kind": "terms", "language": "de", "text": "Text"},
+    "legal.template": {"kind": "terms", "language": "de"},
     "tax.list": {},
     "tax.set": {"destination": "FR", "percent": "20", "postcode": "75", "tax_class": "7"},
     "tax.remove": {"destination": "FR", "postcode": "75", "tax_class": "7"},

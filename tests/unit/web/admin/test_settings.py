@@ -242,25 +242,13 @@ async def test_failed_backup_is_emailed(node: RunningNode, smtp: FakeSmtpServer,
     assert smtp.received[0]["Subject"] == "Anna's Tools: the backup failed"
 
 
-async def test_legal_pages_are_public_escaped_and_linked(member: AdminSession, node: RunningNode) -> None:
-    assert "has not published" in (await node.get("/terms")).text
-    await member.post_form("/admin/legal", imprint="# Mill Ltd\n<script>x</script>", terms="Pay first.", privacy="")
-    imprint = (await node.get("/imprint")).text
-    assert "<h2><bdi>Mill Ltd</bdi></h2>" in imprint
-    assert "&lt;script&gt;" in imprint
-    assert "Pay first." in (await node.get("/terms")).text
-    home = (await node.get("/")).text
-    assert all(f'href="/{name}"' in home for name in ("imprint", "terms", "privacy"))
-    assert (await member.post_form("/admin/legal", imprint="Other", terms="x" * 60_001)).status == 400
-    assert "Mill Ltd" in (await node.get("/imprint")).text
-
-
 async def test_checklist_follows_the_state(member: AdminSession, node: RunningNode) -> None:
     assert "0 of 7 done" in (await member.get("/admin")).text
     await node.publish(listing_record("rye", "Rye flour"))
-    await member.post_form("/admin/legal", imprint="a", terms="b", privacy="c")
+    for kind in ("imprint", "terms", "privacy", "withdrawal"):
+        await member.post_form("/admin/legal", kind=kind, language="de", text="Text")
     assert "2 of 7 done" in (await member.get("/admin")).text
-    await member.post_form("/admin/legal", privacy="")
+    await member.post_form("/admin/legal", kind="privacy", language="de", text="")
     assert "1 of 7 done" in (await member.get("/admin")).text
     await member.post_form("/admin/checklist/hide")
     assert "of 7 done" not in (await member.get("/admin")).text

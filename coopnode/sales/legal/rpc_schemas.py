@@ -1,0 +1,60 @@
+"""Requests and results of the RPC operations on the member's legal texts.
+
+`kind` is imprint, terms, privacy or withdrawal. `language` is an ISO 639 code such as de.
+"""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import RpcRequest
+
+
+class LegalTextVersion(Struct, frozen=True):
+    """Identifies one version of a legal text."""
+
+    kind: str
+    language: str
+    digest: str
+    """The SHA-256 of the text, in hex."""
+
+
+class LegalText(LegalTextVersion, frozen=True):
+    """A legal text in the markup of guides."""
+
+    text: str
+
+
+class LegalTextList(PublishResult):
+    """The member's legal texts, by kind and then language."""
+
+    texts: list[LegalText]
+
+
+class LegalTemplate(Struct):
+    """A draft with the member's business details filled in. Missing ones are in double square brackets."""
+
+    text: str
+    disclaimer: Message
+
+
+class ListLegalTexts(RpcRequest[LegalTextList], tag="legal.list"):
+    """List this member's legal texts."""
+
+
+class SetLegalText(RpcRequest[PublishResult], tag="legal.set"):
+    """Publish a legal text in one language. Orders keep the version with which they were placed."""
+
+    kind: str
+    language: str
+    text: str
+    """Empty to remove the text in this language."""
+
+
+class GetLegalTemplate(RpcRequest[LegalTemplate], tag="legal.template"):
+    """Return a template for a legal text in English, German or French. It is not legal advice."""
+
+    kind: str
+    language: str
