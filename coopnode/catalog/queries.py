@@ -426,7 +426,10 @@ class CatalogReader:
         return self.decode_listing(head, sku, value, stock)
 
     def _get_profile(self, stream: StreamId) -> Json:
-        profile = _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
+        record = self._get_record(stream, PROFILE, PROFILE_KEY) or {}
+        profile = _select_fields(record, PROFILE_FIELDS)
+        if "logo" in record:
+            profile["logo"] = record["logo"].hex()
         if "name" in profile:
             profile["name"] = self._context.get_trading_names(self._tx).screen_name(profile["name"], stream.member_id)
         return profile

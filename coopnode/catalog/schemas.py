@@ -224,6 +224,7 @@ class ProfileSchema(ApiResponse, frozen=True, kw_only=True):
     url: str = ""
     languages: tuple[str, ...] = ()
     opening_hours: Annotated[str, describe_field("In OpenStreetMap format: Mo-Fr 08:00-18:00; Sa 08:00-12:00.")] = ""
+    logo: Annotated[HexHash | None, describe_field("SHA-256 hash of the logo, served at /logo/{member}/{hash}.")] = None
     place: CoordinatesSchema | None = None
 
 

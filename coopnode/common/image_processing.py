@@ -13,8 +13,8 @@ from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 
-LARGE_SIZE_PX, THUMBNAIL_SIZE_PX = 1_200, 240
-"""Length of the longer side on product pages and in lists."""
+LARGE_SIZE_PX, CARD_SIZE_PX, THUMBNAIL_SIZE_PX = 1_200, 520, 240
+"""Length of the longer side on product pages, on product cards and in lists."""
 MAX_IMAGE_BYTES = 12 * 1024 * 1024
 """Maximum size of an input file; enough for camera photos."""
 MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 25_000_000, "GIF": 25_000_000}

@@ -11,6 +11,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from coopnode import __version__
 from coopnode.common import config as config_module
+from coopnode.common.branding import BRANDING_PARAMETER, read_branding
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
@@ -153,6 +154,15 @@ class NodeContext:
     def membership(self) -> CoopMembership | None:
         """The current view of the co-op, or None before creating or joining one."""
         return self.ingest.membership
+
+    def list_branding_logos(self) -> set[str]:
+        """Return the co-op's logo and the logos being voted on, each as `CoopBranding.logo`."""
+        if self.membership is None:
+            return set()
+        state = self.membership.roster
+        effects = [poll.effect for poll in state.polls.values() if poll.effect.get("name") == BRANDING_PARAMETER]
+        values = [state.policy.get(BRANDING_PARAMETER), *(effect.get("value") for effect in effects)]
+        return {read_branding(value).logo for value in values} - {""}
 
     def require_membership(self) -> CoopMembership:
         """Return the membership. Raises NodeError if this node belongs to no co-op."""

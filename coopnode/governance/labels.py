@@ -9,6 +9,7 @@ from functools import reduce
 from typing import Any
 
 from coopnode.common import i18n
+from coopnode.common.branding import BRANDING_PARAMETER, read_branding
 from coopnode.common.confusables import clean_name
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
@@ -80,6 +81,7 @@ def get_parameter_label(name: str) -> str:
         "delivery_split": _("how sellers share the cost of a combined delivery"),
         "refund_basis": _("how the annual surplus is shared among the members"),
         "reserve_bp": _("the share of the surplus that stays in the treasury"),
+        "branding": _("the logo and colors of the co-op's web pages"),
         "show_sponsors": _("whether web pages name donors to the treasury"),
         "publicity": _("who sees named ballots, discussion and proposals about a person in later votes"),
         "admission": _("who admits new members"),
@@ -148,6 +150,11 @@ def format_share(share: Fraction) -> str:
 
 def format_policy_value(name: str, value: PolicyValue) -> str:
     """Format a policy parameter's value in the unit that its name ends with, such as `_bp` or `_ms`."""
+    if name == BRANDING_PARAMETER:
+        branding = read_branding(value)
+        colors = [f"#{color}" for color in (branding.accent, branding.banner) if color]
+        logo = [_("logo {hash}", hash=branding.logo[-8:])] if branding.logo else []
+        return ", ".join(colors + logo) or _("the default design")
     if isinstance(value, str):
         return value or _("nothing")
     if name.endswith("_bp"):
@@ -206,7 +213,8 @@ def _serialize_rule(rule: VotingRule, window: str, quorum: str, *, is_yes_no: bo
 
 def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> ProposalEffectSchema:
     """Return the kind and description of a proposal's effect (what happens if it passes)."""
-    return ProposalEffectSchema(kind=fields["kind"], text=describe_effect(fields)(get_name).translate())
+    text = describe_effect(fields)(get_name).translate()
+    return ProposalEffectSchema(kind=fields["kind"], text=text, parameter=fields.get("name"), value=fields.get("value"))
 
 
 def _describe_payment(money: str, payee_id: bytes, purpose: str) -> Phrase:

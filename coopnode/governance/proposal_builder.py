@@ -12,6 +12,7 @@ import msgspec
 
 from coopnode.catalog import member_names
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.branding import BRANDING_PARAMETER, parse_branding
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
@@ -265,6 +266,8 @@ def resolve_parameter_name(context: NodeContext, text: str) -> str:
 
 def parse_parameter_value(name: str, text: str) -> int | str:
     """Parse user input for a policy parameter. Raises InvalidInputError."""
+    if name == BRANDING_PARAMETER:
+        return parse_branding(text).to_policy_value()
     parameter = PARAMETERS.get(name)
     if name.startswith(CRITERION_PREFIX) or (parameter is not None and parameter.choices):
         return text

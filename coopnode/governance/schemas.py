@@ -56,6 +56,8 @@ class ProposalEffectSchema(ApiResponse, frozen=True, kw_only=True):
 
     kind: Annotated[str, describe_field("Effect kind, as defined in protocol/spec/voting.md.")]
     text: Annotated[str, describe_field("Description that completes a sentence starting with 'it'.")]
+    parameter: Annotated[str | None, describe_field("The policy parameter that it sets, if any.")] = None
+    value: Annotated[int | str | None, describe_field("The parameter's new value, unless a median decides it.")] = None
 
 
 class TieSchema(ApiResponse, frozen=True, kw_only=True):

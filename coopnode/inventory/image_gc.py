@@ -57,7 +57,7 @@ async def run_image_gc(host: ImageGcHost) -> None:
             continue
         try:
             deleted_count = await host.read(
-                lambda tx: collect_unused_images(tx, image_store, context.member_id, context.env.now_ms() / 1_000)
+                lambda tx: collect_unused_images(tx, image_store, context, context.env.now_ms() / 1_000)
             )
         except OSError as error:
             log.warning("Image garbage collection failed: %s", error.strerror)
@@ -81,16 +81,19 @@ def iter_records_with_hashes(tx: Transaction, member_id: bytes) -> Iterator[tupl
             yield LISTING, key, value
 
 
-def collect_unused_images(tx: Transaction, image_store: ImageStore, member_id: bytes, now_s: float) -> int:
+def collect_unused_images(tx: Transaction, image_store: ImageStore, context: NodeContext, now_s: float) -> int:
     """Update the modification time of images in use, delete long-unused ones and return how many were deleted."""
     candidates = {
         stored_image.path.name: stored_image
         for stored_image in image_store.iter_own_images()
         if stored_image.last_used_s < now_s - TOUCH_AFTER_DAYS * DAY_S
     }
+    for logo in context.list_branding_logos():
+        if image := candidates.pop(logo.partition("/")[2], None):
+            _touch(image, now_s)
     if not candidates:
         return 0
-    for _, _, value in iter_records_with_hashes(tx, member_id):
+    for _, _, value in iter_records_with_hashes(tx, context.member_id):
         for match in _HASHES.finditer(value):  # any 32-byte value counts; a false match only keeps an extra image
             image = candidates.pop(match[1].hex(), None)
             if image is not None:

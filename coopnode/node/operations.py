@@ -114,7 +114,8 @@ def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> P
     value = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
     if value is None:
         return ProfileSchema(name=context.config.name)
-    return msgspec.convert(decode_record(PROFILE, PROFILE_KEY, value), ProfileSchema)
+    record = decode_record(PROFILE, PROFILE_KEY, value)
+    return msgspec.convert({**record, "logo": record.get("logo", b"").hex() or None}, ProfileSchema)
 
 
 def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> tuple[PublishResult, PostCommit]:
@@ -123,6 +124,8 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> t
     record = msgspec.to_builtins(request.profile)
     if request.profile.opening_hours is not None:
         record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)
+    if request.profile.logo:
+        record["logo"] = bytes.fromhex(request.profile.logo)
     if request.profile.country:
         record["country"] = regions.parse_country(request.profile.country)
     if request.profile.languages:

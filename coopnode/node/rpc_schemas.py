@@ -16,6 +16,7 @@ from coopnode.catalog.schemas import (
     ThrottledMemberSchema,
 )
 from coopnode.common.rpc import RpcRequest
+from coopnode.common.schemas import HexHash
 from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.liveness.models import LivenessReport
@@ -219,6 +220,8 @@ class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
     url: str | None = None
     languages: list[str] | None = None
     opening_hours: str | None = None
+    logo: HexHash | None = None
+    """The SHA-256 of an image in this node's image store."""
     place: CoordinatesSchema | None = None
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 import click
 from click.core import ParameterSource
@@ -264,6 +264,7 @@ def show_profile(state: CliContext, *, as_json: bool) -> None:
 @click.option("--language", "languages", multiple=True, type=LANGUAGE, help="A language you speak. Repeatable.")
 @click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
 @click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
+@click.option("--logo", type=click.File("rb"), help="Image file with your logo: JPEG, PNG, WebP or GIF.")
 @json_option
 @with_examples(
     "coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE --location 52.5163,13.3777",
@@ -276,17 +277,20 @@ def set_profile(
     *,
     name: str | None,
     location: str | None,
+    logo: BinaryIO | None,
     languages: tuple[str, ...],
     as_json: bool,
     **texts: str | None,
 ) -> None:
     """Publish your profile, replacing the previous one entirely."""
     from coopnode.common import config
+    from coopnode.storage.image_store import ImageStore
 
     new_profile = ProfileInput(
         name=config.load_config(state.data_dir.config).name if name is None else name,
         languages=list(languages) or None,
         place=None if location is None else _parse_coordinates(location),
+        logo=None if logo is None else ImageStore(state.data_dir.images).add_own_image(logo.read()).hex(),
         **texts,
     )
     output.print_published(state.execute(SetProfile(new_profile)), "Profile saved.", as_json=as_json)

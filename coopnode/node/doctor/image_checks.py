@@ -13,7 +13,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.inventory.image_gc import iter_records_with_hashes
 from coopnode.node.doctor.models import CheckResult, error_result, ok_result
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import LISTING, STOREFRONT
+from coopnode.protocol.catalog.records import LISTING, PROFILE, STOREFRONT
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import MB, ImageStore
@@ -59,8 +59,8 @@ def check_images(
 
 
 def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
-    """Return the SHA-256 hashes of the images that a listing or storefront record references."""
-    if collection not in (LISTING, STOREFRONT):
+    """Return the SHA-256 hashes of the images that a listing, profile or storefront record references."""
+    if collection not in (LISTING, PROFILE, STOREFRONT):
         return []
     try:
         fields = records.decode_record(collection, key, value)

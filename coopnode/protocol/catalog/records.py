@@ -323,6 +323,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "country": validation.text(2, 2),
             "email": _SHORT,
             "languages": validation.array(validation.text(2, 35), 1, 16),
+            "logo": validation.binary(32),
             "opening_hours": _SHORT,
             "phone": validation.text(1, 40),
             "place": validate_coordinates,

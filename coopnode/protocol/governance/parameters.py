@@ -34,7 +34,7 @@ class PolicyParameter:
     step: int = 0
     """Maximum change per decision; 0 means unlimited within the bounds."""
     choices: tuple[str, ...] = ()
-    """Allowed values of a string parameter."""
+    """Allowed values of a string parameter; empty if it takes any text."""
     decision: str = CHARTER
     """The class of decision that selects the voting rule for changing this parameter."""
 
@@ -110,6 +110,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "show_sponsors": PolicyParameter(
         "no", "whether web pages name donors to the treasury", choices=("no", "yes"), decision=ORDINARY
     ),
+    "branding": PolicyParameter("", "the logo and colors of the co-op's web pages", decision=ORDINARY),
     "central_billing": PolicyParameter(
         "no",
         "whether members pay each other through one monthly statement from the co-op",
@@ -224,7 +225,9 @@ def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: P
             raise ProtocolError(
                 RejectionReason.OUT_OF_RANGE, f"one decision can only set '{name}' to a value from {low} to {high}"
             )
-    elif value not in parameter.choices:
+    elif not isinstance(value, str) and not parameter.choices:
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be a text")
+    elif parameter.choices and value not in parameter.choices:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be one of: {', '.join(parameter.choices)}")
 
 

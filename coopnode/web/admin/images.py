@@ -1,4 +1,4 @@
-"""Image uploads for products and storefront logos.
+"""Image uploads for products and logos.
 
 Images are downscaled and referenced by hash. Other nodes fetch them on demand and verify the hash.
 """
@@ -22,6 +22,9 @@ from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 
+MAX_UPLOAD_BYTES = MAX_IMAGE_BYTES + MB
+"""Size limit of a form with one image."""
+
 
 class ImageUploader:
     """Stores uploaded images one at a time, because decoding a large image uses a lot of memory."""
@@ -34,6 +37,14 @@ class ImageUploader:
         """Store an image and return its hash. Raises InvalidInputError, or NodeError if the quota is used up."""
         async with self._lock:
             return await asyncio.to_thread(self._store, file)
+
+    async def store_form_file(self, request: web.Request) -> bytes | None:
+        """Like `store`, for the form field `file`. Returns None if no file was chosen."""
+        upload = (await request.post()).get("file")
+        if not isinstance(upload, web.FileField):
+            return None
+        with upload.file:
+            return await self.store(upload.file)
 
     @cached_property
     def _image_store(self) -> ImageStore:
@@ -54,11 +65,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def upload_logo(request: web.Request, form: Form) -> web.StreamResponse:
         """Set the logo of the storefront whose key is in the field `sku`."""
-        upload, key = (await request.post()).get("file"), form.get("sku", "")
-        if not isinstance(upload, web.FileField):
+        digest, key = await uploader.store_form_file(request), form.get("sku", "")
+        if digest is None:
             raise InvalidInputError("Choose a file first.")
-        with upload.file:
-            digest = await uploader.store(upload.file)
         storefronts = (await admin.node.execute(ListStorefronts())).storefronts
         storefront = next((candidate for candidate in storefronts if candidate.key == key), None)
         if storefront is None:
@@ -66,5 +75,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.node.execute(SetStorefront(storefront.name, key, logo=digest))
         return see_other(f"/admin/storefronts/{key}", done="saved")
 
-    max_bytes = MAX_IMAGE_BYTES + MB
-    yield admin.form_route("/admin/storefronts/logo", upload_logo, Permission.PRODUCTS_WRITE, max_bytes=max_bytes)
+    yield admin.form_route(
+        "/admin/storefronts/logo", upload_logo, Permission.PRODUCTS_WRITE, max_bytes=MAX_UPLOAD_BYTES
+    )

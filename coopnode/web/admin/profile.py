@@ -21,6 +21,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.web.middleware.redirects import see_other
 
 TEXT_FIELDS = ("text", "address", "country", "phone", "email", "url", "opening_hours")
@@ -29,6 +30,7 @@ DEGREE_E7 = 10_000_000
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the profile routes."""
+    uploader = ImageUploader(admin.node)
 
     async def show_profile(request: web.Request) -> web.StreamResponse:
         """Show the profile form."""
@@ -42,6 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             values = _to_form_values(member["profile"]) if form is None else dict(form)
             return {
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
+                "logo": member["profile"].get("logo"),
                 "shop_name": admin.node.settings.load_saved().name,
                 "error_message": error_message,
                 "received": testimonial_operations.list_testimonials(tx, admin.node.context, ListTestimonials()),
@@ -52,7 +55,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the shop's profile."""
         try:
-            await admin.node.execute(SetProfile(_parse_form(form, admin.node.settings.load_saved().name)))
+            profile = _parse_form(form, admin.node.settings.load_saved().name)
+            if digest := await uploader.store_form_file(request):
+                profile.logo = digest.hex()
+            elif "remove_logo" not in form:
+                profile.logo = (await admin.node.execute(GetProfile())).logo
+            await admin.node.execute(SetProfile(profile))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
@@ -68,7 +76,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other("/admin/profile", done="gone")
 
     yield admin.page_route("/admin/profile", show_profile, Permission.SETTINGS_READ)
-    yield admin.form_route("/admin/profile", save_profile, Permission.SETTINGS_WRITE)
+    yield admin.form_route("/admin/profile", save_profile, Permission.SETTINGS_WRITE, max_bytes=MAX_UPLOAD_BYTES)
     yield admin.form_route("/admin/testimonials", publish_testimonial, Permission.SETTINGS_WRITE)
     yield admin.form_route("/admin/testimonials/hide", hide_testimonial, Permission.SETTINGS_WRITE)
 

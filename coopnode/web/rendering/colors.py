@@ -1,6 +1,6 @@
-"""Derive accessible theme colors from a storefront's accent color.
+"""Derive accessible theme colors from the colors that a co-op or a storefront has chosen.
 
-The chosen color is darkened for light mode and lightened for dark mode until it reaches the 4.5:1 contrast that WCAG
+The accent color is darkened for light mode and lightened for dark mode until it reaches the 4.5:1 contrast that WCAG
 2.2 (1.4.3) requires.
 """
 
@@ -12,20 +12,29 @@ MIN_CONTRAST = 4.6
 """Slightly above 4.5 to allow for rounding in browsers."""
 STEPS = 40
 _WHITE, _BLACK = (255, 255, 255), (0, 0, 0)
-LIGHT_BACKGROUND, DARK_BACKGROUND = (248, 247, 243), (27, 32, 30)
-"""Page backgrounds; keep in sync with static/style.css."""
+LIGHT_BACKGROUND, DARK_BACKGROUND = (246, 244, 239), (32, 38, 36)
+"""The backgrounds with the least contrast, `--subtle`; keep in sync with static/style.css."""
+DEFAULT_ACCENT, DEFAULT_BANNER = "12654a", "143d30"
 Rgb = Sequence[int]
 
 
-def build_theme_css(color: int) -> str:
-    """Return the CSS for an accent color given as 0xRRGGBB."""
-    accent = color >> 16 & 255, color >> 8 & 255, color & 255
+def get_theme_url(accent: str, banner: str = "") -> str:
+    """Return the URL of the stylesheet for colors given as six hex digits. Either may be empty."""
+    return f"/theme/{accent or DEFAULT_ACCENT}{'-' + banner if banner else ''}.css"
+
+
+def build_theme_css(accent_color: int, banner_color: int | None = None) -> str:
+    """Return the CSS for colors given as 0xRRGGBB. The banner's default is a dark shade of the accent."""
+    accent = tuple(accent_color.to_bytes(3))
     light, light_soft = _find_readable_shade(accent, _BLACK, LIGHT_BACKGROUND, 0.1)
     dark, dark_soft = _find_readable_shade(accent, _WHITE, DARK_BACKGROUND, 0.16)
+    banner = _mix(light, _BLACK, 0.4) if banner_color is None else tuple(banner_color.to_bytes(3))
+    # One of the two has a contrast of at least 4.58 with any color.
+    on_banner = max((_WHITE, _BLACK), key=lambda text: contrast_ratio(text, banner))
     return (
         f":root {{ --accent: {_to_hex(light)}; --on-accent: #fff; --soft: {_to_hex(light_soft)}; }}\n"
-        f".brand .avatar {{ --hue: {_to_hex(light)}; }}\n"
-        "@media (prefers-color-scheme: dark) {\n"
+        f":root {{ --banner: {_to_hex(banner)}; --on-banner: {_to_hex(on_banner)}; }}\n"
+        "@media screen and (prefers-color-scheme: dark) {\n"
         f"  :root {{ --accent: {_to_hex(dark)}; --on-accent: #0c1411; --soft: {_to_hex(dark_soft)}; }}\n"
         "}\n"
     )

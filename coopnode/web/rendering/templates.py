@@ -22,6 +22,7 @@ from coopnode.accounts import audit, audit_descriptions, users
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n, regions
+from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
@@ -33,7 +34,14 @@ from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import sponsors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering import filters, goal_room_filters, governance_filters, order_filters, treasury_filters
+from coopnode.web.rendering import (
+    colors,
+    filters,
+    goal_room_filters,
+    governance_filters,
+    order_filters,
+    treasury_filters,
+)
 from coopnode.web.shop import json_ld
 
 DEFAULT_CSP = (
@@ -131,6 +139,8 @@ def _create_jinja_environment() -> jinja2.Environment:
         gettext=i18n._,
         link=filters.render_link,
         money=format_money,
+        read_branding=read_branding,
+        theme_url=colors.get_theme_url,
         describe_action=audit_descriptions.describe_action,
         list_countries=regions.list_countries,
         list_currencies=regions.list_currencies,
@@ -202,6 +212,7 @@ async def render_page(
         catalog = CatalogReader(tx, node.context, cache, member_prices)
         common = {
             "coop": node.context.config.name if membership is None else membership.roster.name,
+            "branding": read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER)),
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
             "request_path": request.path,
@@ -259,6 +270,7 @@ def render_locked_page(prefix: str, error_message: str) -> web.Response:
 
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
     common = {
+        "branding": CoopBranding(),
         "is_logged_in": False,
         "can": lambda _name: False,
         "language": i18n.get_locale(),

@@ -18,6 +18,7 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import (
+    CARD_SIZE_PX,
     LARGE_SIZE_PX,
     MAX_IMAGE_BYTES,
     THUMBNAIL_SIZE_PX,
@@ -36,7 +37,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.api import catalog
 
-SIZES = {"small": THUMBNAIL_SIZE_PX, "large": LARGE_SIZE_PX}
+SIZES = {"small": THUMBNAIL_SIZE_PX, "medium": CARD_SIZE_PX, "large": LARGE_SIZE_PX}
 YEAR_S, HOUR_S = 365 * 86_400, 3_600
 IMAGE_CONTENT_TYPE = "image/webp"
 MAX_CONCURRENT_RESIZES = 2
@@ -77,7 +78,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         )
 
     async def get_listing_image(request: web.Request) -> web.Response:
-        """Return a listing's image number `n`, counted from 0, in size `small` or `large`."""
+        """Return a listing's image number `n`, counted from 0, in size `small`, `medium` or `large`."""
         member_id, sku = catalog.parse_listing_path(request)
         index = catalog.parse_int_param(request, "n", 0, 0, MAX_IMAGE_INDEX)
         size_px = SIZES.get(request.query.get("size", ""), THUMBNAIL_SIZE_PX)
@@ -98,6 +99,19 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == storefront.logo[:12] else HOUR_S
         return create_image_response(await get_resized(member_id, storefront.logo, THUMBNAIL_SIZE_PX), max_age_s)
+
+    async def get_logo(request: web.Request) -> web.Response:
+        """Return a member's logo, or an image on the member's node that is the co-op's logo or is proposed as such."""
+        member_id, digest = parse_member_id(request.match_info["member"]), request.match_info["hash"]
+
+        def is_logo(tx: Transaction) -> bool:
+            reader = CatalogReader(tx, node.context, catalog_cache)
+            reader.require_shown_member(member_id)
+            return bool(reader.get_member(member_id)["profile"].get("logo") == digest)
+
+        if f"{member_id.hex()}/{digest}" not in node.context.list_branding_logos() and not await node.read(is_logo):
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return create_image_response(await get_resized(member_id, digest, THUMBNAIL_SIZE_PX), YEAR_S)
 
     async def get_guide_image(request: web.Request) -> web.Response:
         """Return an image in a guide, by the name the guide uses for it."""
@@ -159,6 +173,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     yield web.get("/images/{hash}", get_original)
     yield web.get("/image/{member}/{sku:.*}", get_listing_image)
+    yield web.get("/logo/{member}/{hash}", get_logo)
     yield web.get("/shop/{member}/{name}/logo", get_storefront_logo)
     yield web.get("/guides/{name}/image/{image}", get_guide_image)
     yield web.get("/brands/{name}/logo", get_brand_logo)

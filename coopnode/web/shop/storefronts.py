@@ -37,7 +37,7 @@ from coopnode.web.rendering.templates import render_page
 from coopnode.web.shop.catalog import format_products, get_category_counts
 
 LISTINGS_PER_PAGE = 24
-_HEX_COLOR = re.compile("[0-9a-f]{6}")
+_THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")
 _SEARCHED_FIELDS = ("title", "brand", "member_name")
 _Section = StorefrontSectionView[Json]
 _Item = StorefrontItemView[Json]
@@ -117,12 +117,13 @@ def get_storefront_path(member_id: bytes, name: str) -> str:
 
 
 async def _serve_theme_css(request: web.Request) -> web.Response:
-    """Return the stylesheet for a storefront's accent color."""
+    """Return the stylesheet for an accent color and an optional banner color."""
     text = request.match_info["color"]
-    if _HEX_COLOR.fullmatch(text) is None:
+    if _THEME_COLORS.fullmatch(text) is None:
         raise NotFoundError("Invalid color.")
     headers = {"Cache-Control": "public, max-age=86400"}
-    return web.Response(text=colors.build_theme_css(int(text, 16)), content_type="text/css", headers=headers)
+    css = colors.build_theme_css(*(int(color, 16) for color in text.split("-")))
+    return web.Response(text=css, content_type="text/css", headers=headers)
 
 
 def _get_bundle_totals(section: _Section) -> dict[str, int]:

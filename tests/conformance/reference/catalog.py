@@ -140,6 +140,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "country": text_field(2, 2),
             "email": text_field(1, 500),
             "languages": array_of(1, 16, text_field(2, 35)),
+            "logo": KEY,
             "opening_hours": text_field(1, 500),
             "phone": text_field(1, 40),
             "place": lambda value: check_fields(

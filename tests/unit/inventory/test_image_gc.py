@@ -57,7 +57,7 @@ def images(net: InMemoryCoop) -> ImageStore:
 def collect_and_list(net: InMemoryCoop, store: ImageStore, now_s: float = NOW_S) -> set[str]:
     """Run garbage collection and return the names of the remaining images."""
     context = net["anna"].context
-    context.database.read(collect_unused_images, store, context.member_id, now_s)
+    context.database.read(collect_unused_images, store, context, now_s)
     return {image.path.name for image in store.iter_own_images()}
 
 

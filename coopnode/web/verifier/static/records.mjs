@@ -122,6 +122,7 @@ const RECORD_SCHEMAS = {
       country: text(2, 2),
       email: text(1, 500),
       languages: array(1, 16, text(2, 35)),
+      logo: binary(32),
       opening_hours: text(1, 500),
       phone: text(1, 40),
       place: validateCoordinates,

@@ -18,7 +18,8 @@ def test_parameters_match_specification() -> None:
     for name, (default, bounds, step, decision, meaning) in documented.items():
         parameter = PARAMETERS[name]
         assert default == str(parameter.default), name
-        assert bounds.replace("`", "") == (", ".join(parameter.choices) or f"{parameter.low} to {parameter.high}"), name
+        allowed = f"{parameter.low} to {parameter.high}" if isinstance(parameter.default, int) else "any text"
+        assert bounds.replace("`", "") == (", ".join(parameter.choices) or allowed), name
         assert (step, decision, meaning) == (str(parameter.step or ""), parameter.decision, parameter.description), name
     assert documented.keys() == {name for name in PARAMETERS if not name.startswith("quota_")}
 
@@ -28,7 +29,7 @@ def test_every_default_is_a_valid_value() -> None:
         if isinstance(parameter.default, int):
             assert parameter.low <= parameter.default <= parameter.high, name
         else:
-            assert parameter.default in parameter.choices, name
+            assert parameter.default in (parameter.choices or ("",)), name
 
 
 def test_number_is_clamped_to_bounds() -> None:
@@ -41,6 +42,12 @@ def test_unknown_choice_falls_back_to_default() -> None:
     assert parameters.get_choice_parameter({"admission": "vote"}, "admission") == "vote"
     for voted in ("anybody", "", 1):
         assert parameters.get_choice_parameter({"admission": voted}, "admission") == "invitation"
+
+
+def test_text_parameter_takes_any_text_but_no_number() -> None:
+    parameters.check_parameter_value({}, "branding", "anything")
+    with raises_rejection(RejectionReason.OUT_OF_RANGE):
+        parameters.check_parameter_value({}, "branding", 1)
 
 
 def test_one_decision_moves_number_by_at_most_one_step() -> None:

@@ -82,6 +82,7 @@ ACCESS = {
     "/admin/proxy": ("V", "V"),
     "/admin/reconvene": ("", "V"),
     "/admin/guides": ("V", "V"),
+    "/admin/branding": ("OMV", "V"),
     "/admin/brands": ("OMV", "V"),
     "/admin/membership": ("OMV", "V"),
     "/admin/membership/leave": ("", "O!"),

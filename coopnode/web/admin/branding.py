@@ -1,0 +1,55 @@
+"""Admin page for proposing the co-op's logo and colors."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, parse_branding, read_branding
+from coopnode.governance.rpc_schemas import CreateProposal, SetPolicyEffect
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.colors import DEFAULT_ACCENT, DEFAULT_BANNER
+
+PATH = "/admin/branding"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for proposing a logo and colors."""
+    node, uploader = admin.node, ImageUploader(admin.node)
+
+    def get_current() -> CoopBranding:
+        membership = node.context.membership
+        return read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER))
+
+    async def show_branding(request: web.Request) -> web.StreamResponse:
+        """Show the co-op's logo and colors, and the form for proposing new ones."""
+        current = get_current()
+        form = {"accent": f"#{current.accent or DEFAULT_ACCENT}", "banner": f"#{current.banner or DEFAULT_BANNER}"}
+        return await render(request, form, FormErrors())
+
+    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
+        values = {"form": form, "errors": errors}
+        return await admin.render_page(request, "admin/branding.html", lambda *_: values, status=400 if errors else 200)
+
+    async def propose_branding(request: web.Request, form: Form) -> web.StreamResponse:
+        """Submit a proposal with the chosen colors, and with the uploaded logo or else the current one."""
+        errors, logo = FormErrors(), "" if "remove_logo" in form else get_current().logo
+        with errors.catch("file"):
+            if digest := await uploader.store_form_file(request):
+                logo = f"{node.context.member_id.hex()}/{digest.hex()}"
+        if not errors:
+            with errors.catch():
+                colors = parse_branding(f"accent={form.get('accent', '')} banner={form.get('banner', '')}")
+                effect = SetPolicyEffect(name=BRANDING_PARAMETER, value=replace(colors, logo=logo).to_policy_value())
+                proposal = await node.execute(CreateProposal(title=form.get("title", "").strip(), effect=effect))
+                return see_other(f"/votes/{proposal.id}", done="proposed")
+        return await render(request, form, errors)
+
+    yield admin.page_route(PATH, show_branding, Permission.GOVERNANCE_READ)
+    yield admin.form_route(PATH, propose_branding, Permission.GOVERNANCE_VOTE, max_bytes=MAX_UPLOAD_BYTES)
