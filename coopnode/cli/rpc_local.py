@@ -23,17 +23,20 @@ from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members import founding, keys
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
 from coopnode.node import registry, upgrade_backup
 from coopnode.node.succession import handover
-from coopnode.node.succession import operations as succession
 from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
+
+with lazy_imports():
+    from coopnode.governance.members import founding, keys
+    from coopnode.node.succession import operations as succession
 
 
 class LocalRpcClient:
@@ -70,7 +73,7 @@ class LocalRpcClient:
             RecoverKeys: self._recover_keys,
         }
         run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
-        operation, outcome = registry.OPERATIONS.get(get_operation_name(type(request))), AuditOutcome.FAILED
+        operation, outcome = registry.find_operation(get_operation_name(type(request))), AuditOutcome.FAILED
         is_read_only = operation.is_read_only if operation else not isinstance(request, JoinCoop | JoinSuccessor)
         try:
             result: ResultT = run(request)
@@ -92,12 +95,11 @@ class LocalRpcClient:
         return self._context.write(keys.recover_keys, self._context, request, member_names)
 
     def _run_in_transaction(self, request: RpcRequest[Any]) -> Any:
-        name = get_operation_name(type(request))
-        if name not in registry.OPERATIONS:
+        operation = registry.find_operation(get_operation_name(type(request)))
+        if operation is None:
             raise NodeError(
                 "No node is running in {path}. Start it with `coopnode run`.", path=self._context.data_dir.path
             )
-        operation = registry.get_operation(name)
         if operation.is_read_only:
             return self._context.database.read(operation.run, self._context, request)[0]
         result, post_commit = self._context.write(operation.run, self._context, request)

@@ -5,10 +5,11 @@ Results depend on the installed Unicode data, so they must never decide whether 
 
 from __future__ import annotations
 
-import json
 import unicodedata
 from functools import cache, lru_cache
 from importlib import resources
+
+import msgspec
 
 _LEFT_TO_RIGHT_MARK = "\u200e"
 _JOINERS = "\u200c\u200d"
@@ -18,6 +19,12 @@ _BLANK_LETTERS = frozenset("\u115f\u1160\u3164\uffa0")
 _SPELLING_MARKS = range(0x0900, 0x1AB0), range(0x3099, 0x309B)
 """Vowel signs of South and Southeast Asian scripts, and kana voicing marks. Other marks are accents or decoration."""
 _INVISIBLE_MARKS = frozenset("\u17b4\u17b5\u180b\u180c\u180d\u180f")
+
+
+class _Homoglyph(msgspec.Struct, gc=False):
+    """The one field of the package's entries that is needed. Decoding them as dictionaries takes 5 MB more."""
+
+    c: str
 
 
 @lru_cache(maxsize=32_768)
@@ -64,10 +71,11 @@ def _load_prototypes() -> dict[int, str]:
     The package lists every mapping in both directions, so a prototype is recognized by having several entries. Of two
     strings that map only to each other, the longer or else the lower one serves as the prototype.
     """
-    data = json.loads(resources.files("confusable_homoglyphs").joinpath("confusables.json").read_bytes())
+    file = resources.files("confusable_homoglyphs").joinpath("confusables.json")
+    data = msgspec.json.decode(file.read_bytes(), type=dict[str, tuple[_Homoglyph, ...]])
     prototypes = {}
     for source, entries in data.items():
-        target = entries[0]["c"]
+        target = entries[0].c
         if len(entries) == 1:
             has_other_sources = len(data[target]) > 1
             source, target = source.strip(_LEFT_TO_RIGHT_MARK), target.strip(_LEFT_TO_RIGHT_MARK)

@@ -1,18 +1,20 @@
 """Metrics in the Prometheus text exposition format.
 
 Each label value creates a time series, so labels must have low cardinality and never identify anyone.
-prometheus-client is imported on first use to keep startup fast.
+prometheus-client is imported only when metrics are scraped.
 """
 
 from __future__ import annotations
 
+import math
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from itertools import accumulate
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from prometheus_client import Histogram, Metric
+    from prometheus_client import Metric
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 Labels = Mapping[str, str]
@@ -22,26 +24,23 @@ class HistogramMetric:
     """A histogram with fixed bucket bounds."""
 
     def __init__(self, bounds: Sequence[float]) -> None:
-        self._bounds = tuple(bounds)
+        self._bounds = (*bounds, math.inf)
+        self._counts = [0] * len(self._bounds)
+        self._sum = 0.0
 
     def observe(self, value: float) -> None:
         """Record a value."""
-        self._histogram.observe(value)
+        self._counts[bisect_left(self._bounds, value)] += 1
+        self._sum += value
 
     def add_samples(self, metric: Metric, labels: Labels) -> None:
         """Add the bucket, count and sum samples to `metric`."""
-        (collected,) = self._histogram.collect()
-        for sample in collected.samples:
-            suffix = sample.name.removeprefix(collected.name)
-            if suffix != "_created":
-                metric.add_sample(metric.name + suffix, {**labels, **sample.labels}, sample.value)
+        from prometheus_client.utils import floatToGoString
 
-    @cached_property
-    def _histogram(self) -> Histogram:
-        from prometheus_client import Histogram
-
-        # Not in the global registry, because one process can run several nodes.
-        return Histogram("histogram", "", buckets=self._bounds, registry=None)
+        for bound, count in zip(self._bounds, accumulate(self._counts), strict=True):
+            metric.add_sample(f"{metric.name}_bucket", {**labels, "le": floatToGoString(bound)}, count)  # type: ignore[no-untyped-call]
+        metric.add_sample(f"{metric.name}_count", dict(labels), sum(self._counts))
+        metric.add_sample(f"{metric.name}_sum", dict(labels), self._sum)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from io import BytesIO
 
-import segno
-
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.image_processing import resize_image
+from coopnode.common.lazy_imports import lazy_imports
+
+with lazy_imports():
+    import segno
 
 _SCAN_SIDE_PX = 2_000
 

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import causal_order as room_causal_order
@@ -246,6 +247,7 @@ NEW_ENTRIES_HOOKS: list[NewEntriesHook] = []
 
 def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
     """Run the registered hooks for a goal room's *new* log entries, whether written here or received."""
+    MESSAGE_HANDLERS.load()  # also sets the hooks
     for hook in NEW_ENTRIES_HOOKS:
         hook(mailbox, room_id, new)
 

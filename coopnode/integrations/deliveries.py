@@ -14,13 +14,14 @@ from datetime import UTC, datetime, timedelta
 
 import msgspec
 
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import DAY_MS, NodeContext
-from coopnode.integrations.orders import find_sale, load_admin_order
-from coopnode.integrations.schemas import OrderWebhookPayload
-from coopnode.integrations.webhooks import SECRET_LABEL
 from coopnode.storage import Transaction
 from coopnode.storage.tables.webhooks import DeliveryState, WebhookDeliveryRow, WebhookEndpointRow, WebhookEvent
+
+with lazy_imports():
+    from coopnode.integrations import orders, schemas, webhooks
 
 RETRY_DELAYS_S = (5, 5 * 60, 30 * 60, *(hours * 3_600 for hours in (2, 5, 10, 14, 20, 24)))
 """The specification's example schedule: ten attempts within about three days."""
@@ -51,10 +52,10 @@ def build_request(
 ) -> SignedRequest:
     """Return the request for an attempt now. Raises SecretDecryptionError, or NodeError if the order is unreadable."""
     now_ms, body = context.env.now_ms(), _encode_payload(tx, context, event)
-    keys = [keystore.decrypt_secret(context.keys, endpoint.secret, SECRET_LABEL)]
+    keys = [keystore.decrypt_secret(context.keys, endpoint.secret, webhooks.SECRET_LABEL)]
     if endpoint.previous_secret is not None and now_ms < endpoint.previous_until_ms:
         with suppress(keystore.SecretDecryptionError):  # which may be why it was rotated
-            keys.append(keystore.decrypt_secret(context.keys, endpoint.previous_secret, SECRET_LABEL))
+            keys.append(keystore.decrypt_secret(context.keys, endpoint.previous_secret, webhooks.SECRET_LABEL))
     timestamp = str(now_ms // 1_000)
     content = f"{event.event_id}.{timestamp}.".encode() + body
     signatures = (base64.b64encode(hmac.digest(key, content, "sha256")).decode() for key in keys)
@@ -82,8 +83,8 @@ def record_attempt(tx: Transaction, delivery: WebhookDeliveryRow, result: Attemp
 def _encode_payload(tx: Transaction, context: NodeContext, event: WebhookEvent) -> bytes:
     timestamp = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=event.created_at_ms)
     if event.thread_id is not None:
-        order = load_admin_order(tx, context, find_sale(tx, event.thread_id.hex()))
-        return msgspec.json.encode(OrderWebhookPayload(type=event.event_type, timestamp=timestamp, data=order))
+        order = orders.load_admin_order(tx, context, orders.find_sale(tx, event.thread_id.hex()))
+        return msgspec.json.encode(schemas.OrderWebhookPayload(type=event.event_type, timestamp=timestamp, data=order))
     data = msgspec.json.decode(event.data)
     text = data.get("text", f"{context.config.name}: {event.event_type}")  # chat services display this field
     return msgspec.json.encode({"type": event.event_type, "timestamp": timestamp, "data": data, "text": text})

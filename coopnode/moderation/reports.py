@@ -14,6 +14,7 @@ from coopnode.catalog.visibility import load_visibility
 from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import get_locale
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -31,12 +32,13 @@ from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.sales.cart import guest_retention
-from coopnode.sales.guests import email_consent
-from coopnode.sales.guests.email_limits import EmailTopic, limit_email
-from coopnode.sales.orders.notifications import get_notification_channels
 from coopnode.storage import Transaction
 from coopnode.storage.tables.listing_reports import ReportRow
 from coopnode.storage.tables.notifications import DeliveryChannel
+
+with lazy_imports():
+    from coopnode.sales.guests import email_consent, email_limits
+    from coopnode.sales.orders import notifications
 
 OPERATOR_SCOPE, REPORTER_SCOPE = "report", "reporter"
 """Who a notification about a report is for."""
@@ -93,8 +95,8 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
     """Store a draft from `check_draft`, notify the operator, and return the token of the reporter's link."""
     report_id, now_ms = context.env.random_bytes(_ID_BYTES), context.env.now_ms()
     if not is_reported(tx, draft.member_id, draft.sku):  # One notification per listing, however many report it.
-        channels = get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
-        channels = limit_email(tx, EmailTopic.REPORTS, channels, now_ms)
+        channels = notifications.get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
+        channels = email_limits.limit_email(tx, email_limits.EmailTopic.REPORTS, channels, now_ms)
         tx.notifications.add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
     tx.listing_reports.save(
         ReportRow(
@@ -181,7 +183,9 @@ def _decide(tx: Transaction, context: NodeContext, row: ReportRow, status: Repor
     now_ms = context.env.now_ms()
     decided = replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
     tx.listing_reports.save(decided)
-    channels = get_notification_channels(MessageBox(tx, context), is_guest=True, has_email=bool(row.email))
+    channels = notifications.get_notification_channels(
+        MessageBox(tx, context), is_guest=True, has_email=bool(row.email)
+    )
     tx.notifications.add(row.report_id, REPORTER_SCOPE, DECIDED, now_ms, channels)
     return decided
 

@@ -10,6 +10,7 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common import regions
 from coopnode.common.i18n import _
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -32,8 +33,10 @@ from coopnode.node.rpc_schemas import (
 )
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
-from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction, snapshot
+
+with lazy_imports():
+    from coopnode.shopping import opening_hours
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:

@@ -11,12 +11,15 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Protocol
 
 from coopnode.accounts import audit
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import countersignatures
-from coopnode.moderation import reports
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.treasury import totals
+
+with lazy_imports():
+    from coopnode.moderation import reports
 
 log = logging.getLogger(__name__)
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
@@ -56,10 +59,14 @@ async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Aw
                 since_countersign_s = 0.0
                 await host.run_action(lambda tx: (None, countersignatures.countersign_ended_terms(tx, context)))
                 await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))
-                await host.run_action(lambda tx: (reports.erase_expired_reports(tx, context), PostCommit()))
+                await host.run_action(lambda tx: (_erase_expired_reports(tx, context), PostCommit()))
         except StorageUnavailableError:
             raise  # the supervisor retries once there is disk space
         except Exception:  # data from other members must not crash the node
             log.exception("periodic task failed")
         since_countersign_s += delay_s
         await sleep(delay_s)
+
+
+def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
+    return reports.erase_expired_reports(tx, context) if tx.meta.has_feature_data() else 0

@@ -12,16 +12,17 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
-from functools import partial
-from typing import Concatenate, ParamSpec, TypeVar
+from functools import cached_property, partial
+from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from coopnode.accounts import audit
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core import own_records
@@ -30,7 +31,6 @@ from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.inventory import image_gc
-from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
 from coopnode.node.map_servers import Geocoder
@@ -47,7 +47,6 @@ from coopnode.p2p.cut_off import CutOffMonitor
 from coopnode.p2p.dialer import PeerDialer, record_dial_results
 from coopnode.p2p.gossip_service import GossipService, IncomingItem
 from coopnode.p2p.join import poll_for_admission
-from coopnode.p2p.mdns import MdnsDiscovery, save_hint
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.p2p.peer_bans import PeerBanList
@@ -65,8 +64,12 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
-from coopnode.sales.payments.stripe_reconciler import StripeReconciler
 from coopnode.storage import StorageError, StorageUnavailableError, Transaction
+
+with lazy_imports():
+    from coopnode.inventory.feeds import scheduler as feed_scheduler
+    from coopnode.p2p import mdns
+    from coopnode.sales.payments import stripe_reconciler
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -106,8 +109,6 @@ class NodeRuntime:
         self.peer_client = PeerClient(context)
         self.forwarder = QueryForwarder(self, self.peer_client)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
-        self.feeds = FeedScheduler(self)
-        self.stripe = StripeReconciler(self)
         self.geocoder = Geocoder(context.env)
         self.webhooks = WebhookDispatcher(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
@@ -122,10 +123,25 @@ class NodeRuntime:
         self._batch_due = asyncio.Event()
         self._log_truncation_due_ms = 0
         self._tick_rescheduled = asyncio.Event()
+        self._is_running = False
         self._tasks: list[asyncio.Task[None]] = []
         self._address_tasks: set[asyncio.Future[None]] = set()
         self._dialer: PeerDialer | None = None
-        self._discovery: MdnsDiscovery | None = None
+        self._discovery: mdns.MdnsDiscovery | None = None
+
+    @cached_property
+    def feeds(self) -> feed_scheduler.FeedScheduler:
+        """The scheduler of inventory feeds, which is loaded and started on first use."""
+        scheduler = feed_scheduler.FeedScheduler(self)
+        self._start_task("feeds", scheduler.run_forever)
+        return scheduler
+
+    @cached_property
+    def stripe(self) -> stripe_reconciler.StripeReconciler:
+        """The service that checks orders with Stripe, which is loaded and started on first use."""
+        reconciler = stripe_reconciler.StripeReconciler(self)
+        self._start_task("stripe", reconciler.run_forever)
+        return reconciler
 
     # Lifecycle
 
@@ -141,6 +157,7 @@ class NodeRuntime:
         await self.indexer.start(self._run_on_writer)
         await self._trim_replica()
         await self.reachability.start()
+        self._is_running = True
         for name, work in (
             ("batches", self._run_ingest_loop),
             ("tick", self._run_tick_loop),
@@ -155,17 +172,17 @@ class NodeRuntime:
             ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
             ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
-            ("feeds", self.feeds.run_forever),
-            ("stripe", self.stripe.run_forever),
             ("webhooks", self.webhooks.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             ("periodic-tasks", partial(periodic_tasks.run_periodic_tasks, self)),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
         ):
-            task = asyncio.create_task(disk_full.retry_on_disk_error(work), name=name)
-            task.add_done_callback(self._on_task_done)
-            self._tasks.append(task)
+            self._start_task(name, work)
+        if await self.read(lambda tx: tx.feeds.list_all()):
+            self.feeds.wake()
+        if await self.read(lambda tx: tx.payment_tasks.get_next()) is not None:
+            self.stripe.wake()
         await self.start_coop_services()
 
     async def disconnect_peers(self) -> None:
@@ -185,6 +202,7 @@ class NodeRuntime:
         await self.disconnect_peers()
         await self.peer_bans.stop()
         await self.sync_scheduler.stop()
+        self._is_running = False
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -207,7 +225,7 @@ class NodeRuntime:
         for head in list(self.context.publisher.recovery_targets.values()):
             self.sync_scheduler.schedule(head, None)
         if self._discovery is None and self.context.config.discovery:
-            self._discovery = MdnsDiscovery(
+            self._discovery = mdns.MdnsDiscovery(
                 membership.coop_id, self.context.member_id, self.reachability.listen_url, self._on_peer_discovered
             )
             await self._discovery.start()
@@ -512,9 +530,16 @@ class NodeRuntime:
             task.add_done_callback(self._address_tasks.discard)
 
     async def _save_discovered_address(self, url: str, member_id: bytes) -> None:
-        await self.write(save_hint, self.context, self.peer_client.get_policy("zeroconf"), url, member_id)
+        await self.write(mdns.save_hint, self.context, self.peer_client.get_policy("zeroconf"), url, member_id)
         if self._dialer is not None:
             self._dialer.wake()
+
+    def _start_task(self, name: str, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Run *work* until the node stops. Does nothing unless the node is running."""
+        if self._is_running:
+            task = asyncio.create_task(disk_full.retry_on_disk_error(work), name=name)
+            task.add_done_callback(self._on_task_done)
+            self._tasks.append(task)
 
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or self.failed is None or self.failed.done():

@@ -10,11 +10,13 @@ from pathlib import Path
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
-from coopnode.node import backup
-from coopnode.node.operations import snapshot_database
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.storage import StorageError
+
+with lazy_imports():
+    from coopnode.node import backup, operations
 
 log = logging.getLogger(__name__)
 HOUR_MS = 3_600_000
@@ -115,7 +117,7 @@ class BackupScheduler:
         elif not self.directory.is_dir():  # creating it would hide a disk that is not mounted
             raise NodeError("The directory {path} does not exist.", path=self.directory)
         with backup.backup_lock(context.data_dir):
-            source = context.database.read(snapshot_database, context, SnapshotDatabase())
+            source = context.database.read(operations.snapshot_database, context, SnapshotDatabase())
             file = backup.write_backup(
                 context.data_dir, source, self.directory, context.env, context.config.backup_passphrase
             )

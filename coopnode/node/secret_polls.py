@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus.trustees import list_waiting_polls, load_counted_ballots
-from coopnode.governance.operations import find_decrypted_poll
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
+
+with lazy_imports():
+    from coopnode.governance import operations
 
 CHECK_INTERVAL_S, MAX_BACKOFF_S = 2.0, 300.0
 
@@ -32,7 +35,7 @@ async def run_trustee_catch_up(host: ForwardingHost, forwarder: QueryForwarder) 
 
 async def fetch_export_records(host: ForwardingHost, forwarder: QueryForwarder, proposal: str) -> None:
     """Fetch what the export of a poll lacks, as far as other members have it. Raises NodeError if it has no export."""
-    poll = await host.read(find_decrypted_poll, host.context, proposal)
+    poll = await host.read(operations.find_decrypted_poll, host.context, proposal)
     await _complete_ballots(host, forwarder, poll)
     message_ids = {message_id for ids in poll.require_secret().message_ids for message_id in ids}
     await fetch_trustee_messages(host, forwarder, poll.poll_id, message_ids)

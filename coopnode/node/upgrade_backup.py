@@ -16,12 +16,15 @@ from coopnode.common import config
 from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
-from coopnode.node import backup
-from coopnode.node.hosting import archive
 from coopnode.node.rpc_schemas import BackupSource
 from coopnode.storage import StorageError, snapshot, versions
 from coopnode.storage.engines import open_read_only
+
+with lazy_imports():
+    from coopnode.node import backup
+    from coopnode.node.hosting import archive
 
 log = logging.getLogger(__name__)
 UPGRADE_BACKUP_PREFIX = f"{PREVIOUS_PREFIX}upgrade-"

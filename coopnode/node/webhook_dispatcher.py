@@ -16,14 +16,18 @@ import aiohttp
 import msgspec
 
 from coopnode.common.errors import NodeError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import SecretDecryptionError
 from coopnode.core.post_commit import PostCommit
-from coopnode.integrations import deliveries, idempotency, webhooks
+from coopnode.integrations import deliveries, idempotency
 from coopnode.integrations.deliveries import AttemptResult, SignedRequest
 from coopnode.p2p.address_policy import AddressNotAllowedError, open_client
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.webhooks import WebhookDeliveryRow
+
+with lazy_imports():
+    from coopnode.integrations import webhooks
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -18,7 +18,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.database import IncompatibleSchemaError, Transaction
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import build_migrations
 from coopnode.storage.postgres.dialect import get_table_layouts
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
@@ -114,7 +114,7 @@ def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> StructureChec
 def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) -> list[str]:
     """Return the tables that are missing or whose columns differ from the migrations."""
     reference: Any = Database(memory=True)
-    migrations.apply(reference)
+    build_migrations().apply(reference)
     applied = {row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")}
     if applied != {row[0] for row in reference.execute("SELECT name FROM _sqlite_migrations")}:
         return []  # An older database, which the next start will migrate.

@@ -5,18 +5,33 @@ Never edit a released migration; append a new one. Function names are recorded i
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
-from coopnode.storage._sqlite_utils import Migrations
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
 
-migrations = Migrations("coopnode")
+with lazy_imports():
+    from coopnode.storage import _sqlite_utils
+
+MIGRATION_SET = "coopnode"
 
 
-@migrations()
 def v001_baseline(db: Any) -> None:
     """Create the baseline schema."""
     _execute_statements(db, INITIAL_SCHEMA_SQL)
+
+
+MIGRATIONS: list[Callable[[Any], None]] = [v001_baseline]
+"""All migrations, in order. Listing them needs no sqlite-utils, so a node with a current schema never imports it."""
+
+
+def build_migrations() -> _sqlite_utils.Migrations:
+    """Return the migrations as a set that sqlite-utils can apply."""
+    migrations = _sqlite_utils.Migrations(MIGRATION_SET)
+    for migration in MIGRATIONS:
+        migrations()(migration)
+    return migrations
 
 
 def _execute_statements(db: Any, statements: str) -> None:

@@ -16,7 +16,7 @@ from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database as UtilsDatabase
 from coopnode.storage.database import Database, StorageError, Transaction
 from coopnode.storage.integrity import iter_corrupt_streams
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import build_migrations
 from coopnode.storage.postgres.dialect import GAPLESS_SEQ_TABLE, ROWID, TableLayout, get_table_layouts
 
 PROGRESS_KEY = "transfer_progress"
@@ -78,9 +78,10 @@ def export_to_sqlite(source: Any, target: sqlite3.Connection) -> None:
     target_database: Any = UtilsDatabase(target)
     applied = {row[0] for row in source.execute("SELECT name FROM _sqlite_migrations")}
     until = next(
-        (migration.name for migration in migrations.pending(target_database) if migration.name not in applied), None
+        (migration.name for migration in build_migrations().pending(target_database) if migration.name not in applied),
+        None,
     )
-    migrations.apply(target_database, stop_before=until)
+    build_migrations().apply(target_database, stop_before=until)
     target.execute("BEGIN")
     for name, table in get_table_layouts(until).items():
         after = None

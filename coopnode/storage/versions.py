@@ -12,8 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from coopnode import __version__
-from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.migrations import migrations
+from coopnode.common.lazy_imports import lazy_imports
+from coopnode.storage.migrations import MIGRATIONS, build_migrations
+
+with lazy_imports():
+    from coopnode.storage import _sqlite_utils
 
 REQUIRED_VERSION_KEY = "needs_version"
 """Key in `meta` for the oldest coopnode version that can read this schema."""
@@ -62,12 +65,13 @@ def needs_upgrade(connection: sqlite3.Connection) -> bool:
 
 def upgrade_schema(connection: sqlite3.Connection) -> None:
     """Apply all pending migrations atomically."""
-    database: Any = Database(connection)
-    if not migrations.pending(database):
+    if _get_known_migrations() <= _get_applied_migrations(connection):
         return
+    database: Any = _sqlite_utils.Database(connection)
+    build_migrations().pending(database)  # creates the table of applied migrations, which commits
     connection.execute("BEGIN IMMEDIATE")
     try:
-        migrations.apply(database)
+        build_migrations().apply(database)
         connection.execute(
             "INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", (REQUIRED_VERSION_KEY, __version__.encode())
         )
@@ -79,7 +83,7 @@ def upgrade_schema(connection: sqlite3.Connection) -> None:
 
 
 def _get_known_migrations() -> set[str]:
-    return {migration.name for migration in migrations.pending(Database(memory=True))}
+    return {migration.__name__ for migration in MIGRATIONS}
 
 
 def _get_applied_migrations(connection: sqlite3.Connection) -> set[str]:

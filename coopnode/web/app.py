@@ -13,9 +13,9 @@ from functools import partial
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common.garbage_collector import reduce_collections
 from coopnode.common.https_config import HTTPS_AUTO
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.node.connectivity.report import track_access
@@ -25,23 +25,7 @@ from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
 from coopnode.storage import disk_reserve
-from coopnode.web import tunnel_server, verifier
-from coopnode.web.api import (
-    cart,
-    catalog,
-    chain_and_joining,
-    circuits,
-    goal_rooms,
-    governance,
-    peer_messages,
-    products,
-    reference,
-    storefronts,
-    streams,
-    webhooks,
-)
-from coopnode.web.api import shopping as shopping_api
-from coopnode.web.api.admin import server as admin_api
+from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
 from coopnode.web.middleware import response_cache, responses
@@ -60,10 +44,7 @@ from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-from coopnode.web.services import image_proxy, tile_proxy
-from coopnode.web.services.checkout import CheckoutService
-from coopnode.web.services.shopping import ShoppingService
-from coopnode.web.shop import routes, sitemap
+from coopnode.web.services.container import WebServices
 from coopnode.web.shutdown import (
     SHUTDOWN_KEY,
     SHUTDOWN_TIMEOUT_S,
@@ -73,7 +54,10 @@ from coopnode.web.shutdown import (
 )
 from coopnode.web.workers.pool import WorkerPool
 
-SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
+with lazy_imports():
+    from coopnode.web import control_operations
+
+SERVICES_KEY = web.AppKey("services", WebServices)
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
@@ -88,8 +72,7 @@ def create_app(
     Expensive reads are passed to `worker_pool`. Requests for hosted sellers are proxied to their nodes, which
     `supervisor` runs. The application behind the HTTP tunnel is stored under `TUNNEL_APP_KEY`.
     """
-    cache = CatalogCache()
-    shopping, checkout = ShoppingService(node, cache), CheckoutService(node, cache)
+    services = WebServices(node)
     tenant_proxy = middleware_tenant_proxy.TenantProxy(node, supervisor)
     request_metrics, readiness = RequestMetrics(), ReadinessChecker(node)
     metrics = MetricsCollector(node, request_metrics, readiness)
@@ -114,36 +97,13 @@ def create_app(
         middlewares.append(worker_pool.create_middleware())
         metrics.get_worker_count = lambda: worker_pool.ready_count
     app = _create_base_app(middlewares, readiness)
-    app.on_cleanup.append(shopping.close)
+    app.on_cleanup.append(services.close)
     app.cleanup_ctx.append(request_metrics.lag_monitor_context)
-    app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = shopping, metrics, tunnel_app
+    app[SERVICES_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = services, metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
-    app.router.add_routes(chain_and_joining.create_routes(node))
-    app.router.add_routes(circuits.create_routes(node))
-    app.router.add_routes(webhooks.create_routes(node))
-    app.router.add_routes(list(catalog.create_routes(node, cache)))
-    app.router.add_routes(list(products.create_routes(node, cache)))
-    app.router.add_routes(list(shopping_api.create_routes(node, cache, shopping)))
-    app.router.add_routes(list(cart.create_routes(node, cache, checkout)))
-    app.router.add_routes(list(goal_rooms.create_routes(node, checkout)))
-    app.router.add_routes(list(storefronts.create_routes(node, cache)))
-    app.router.add_routes(list(streams.create_routes(node, cache)))
-    app.router.add_routes(list(governance.create_routes(node, cache)))
-    app.router.add_routes(list(admin_api.create_routes(node)))
-    app.router.add_routes(reference.create_routes(node, cache))
-    app.router.add_routes(list(sitemap.create_routes(node, cache)))
-    app.router.add_routes([*image_proxy.create_routes(node, cache), *tile_proxy.create_routes(node)])
-    app.router.add_routes(list(routes.create_routes(node, cache, shopping, checkout)))
-    app.router.add_routes(verifier.create_routes())
-    app.router.add_routes(list(endpoints.create_routes(node, readiness, metrics)))
+    app.router.add_routes(endpoints.create_routes(node, readiness, metrics))
     app.router.add_routes(tenant_proxy.create_routes())
-    tunnel_only_routes = [
-        chain_and_joining.create_application_route(node),
-        *chain_and_joining.create_member_routes(node),
-        *peer_messages.create_routes(node),
-    ]
-    tunnel_app.router.add_routes([*tunnel_only_routes, *tunnel_server.select_shared_routes(app)])
-    app.router.add_routes(tunnel_server.create_plaintext_rejections(tunnel_only_routes))
+    route_groups.add_route_groups(app, tunnel_app, node, services)
     return app
 
 
@@ -193,7 +153,10 @@ async def serve(
     await runner.setup()
     listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem
-    control = ControlServer(node, shutdown, runner.app[SHOPPING_SERVICE_KEY], supervisor, runner.app[METRICS_KEY])
+    services, metrics = runner.app[SERVICES_KEY], runner.app[METRICS_KEY]
+    control = ControlServer(
+        node, lambda: control_operations.ControlOperations(node, shutdown, services, supervisor, metrics)
+    )
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()

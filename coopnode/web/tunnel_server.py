@@ -11,25 +11,18 @@ from collections.abc import Iterable, Iterator
 from aiohttp import hdrs, web
 
 from coopnode.common.errors import NodeError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import IMAGE_PATH
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
 from coopnode.p2p.tunnel_transport import TunnelTransport
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.tunnel import sign_listener_proof
-from coopnode.web.api import endpoints
 from coopnode.web.middleware.connection_limits import create_limited_runner
 from coopnode.web.middleware.rate_limit import IS_TUNNEL_KEY, RELAY_CLIENT_PREFIX
 
-SHARED_PATHS = frozenset(
-    (
-        *(endpoints.GENESIS.path, endpoints.ROSTER_PROOF.path, endpoints.MEMBERS.path),
-        *(endpoints.PROVED_LISTING.path, endpoints.PROVED_LISTINGS.path),
-        *(endpoints.PROVED_PRODUCT.path, endpoints.PROVED_PRODUCTS.path),
-        IMAGE_PATH + "{hash}",
-    )
-)
-"""The public routes that are also served inside the tunnel."""
+with lazy_imports():
+    from coopnode.web.api import endpoints
 
 
 class TunnelServer:
@@ -68,11 +61,18 @@ class TunnelServer:
             await TunnelTransport(socket, server(), client or "").run()
 
 
-def select_shared_routes(public_app: web.Application) -> Iterator[web.RouteDef]:
-    """Yield those routes of the public application that other nodes request through the tunnel."""
-    for route in public_app.router.routes():
-        if route.method == hdrs.METH_GET and route.resource is not None and route.resource.canonical in SHARED_PATHS:
-            yield web.get(route.resource.canonical, route.handler)
+def select_shared_routes(public_routes: Iterable[web.RouteDef]) -> Iterator[web.RouteDef]:
+    """Return those public routes that other nodes also request through the tunnel."""
+    shared = (
+        *(endpoints.GENESIS, endpoints.ROSTER_PROOF, endpoints.MEMBERS),
+        *(endpoints.PROVED_LISTING, endpoints.PROVED_LISTINGS, endpoints.PROVED_PRODUCT, endpoints.PROVED_PRODUCTS),
+    )
+    paths = {endpoint.path for endpoint in shared}
+    return (
+        route
+        for route in public_routes
+        if route.method == hdrs.METH_GET and (route.path in paths or route.path.startswith(IMAGE_PATH))
+    )
 
 
 def create_plaintext_rejections(tunnel_only_routes: Iterable[web.RouteDef]) -> Iterator[web.RouteDef]:

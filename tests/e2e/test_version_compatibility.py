@@ -38,7 +38,6 @@ FUTURE_COLLECTION = "later"
 """The name under which the future version publishes discounts, so that this version does not know the record type."""
 FUTURE_MIGRATION = """
 
-@migrations()
 def v900_next(db: Any) -> None:
     _execute_statements(
         db,
@@ -46,6 +45,9 @@ def v900_next(db: Any) -> None:
         "CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;"
         "INSERT INTO meta SELECT name, value FROM old_meta",
     )
+
+
+MIGRATIONS.append(v900_next)
 """
 
 

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 _CONTEXT = multiprocessing.get_context("forkserver")
-_CONTEXT.set_forkserver_preload([__name__, "coopnode.cli.rpc_local", "coopnode.web.app"])
+_CONTEXT.set_forkserver_preload([__name__, "tests.support.preloaded_features"])
 # multiprocessing polls all children whenever it starts one, and two threads must not read the same exit status.
 _LOCK = threading.Lock()
 _INITIAL_ENVIRONMENT = dict(os.environ)

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
-from unittest import mock
 
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import MIGRATIONS
 from coopnode.storage.postgres.dialect import get_table_layouts
 
 FIRST_PENDING_MIGRATION = "v901_add_notes"
@@ -25,9 +24,9 @@ def v902_add_labels(db: Any) -> None:
 @contextmanager
 def pending_migrations() -> Iterator[None]:
     """Register the extra migrations for the duration of the block."""
-    with mock.patch.object(migrations, "_migrations", list(migrations._migrations)):
-        migrations()(v901_add_notes)
-        migrations()(v902_add_labels)
+    with ExitStack() as stack:
+        stack.callback(MIGRATIONS.__setitem__, slice(None), list(MIGRATIONS))
+        MIGRATIONS.extend((v901_add_notes, v902_add_labels))
         get_table_layouts.cache_clear()
         try:
             yield

@@ -21,9 +21,12 @@ from pathlib import Path
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
-from coopnode.node.hosting import archive
 from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
+
+with lazy_imports():
+    from coopnode.node.hosting import archive
 
 log = logging.getLogger(__name__)
 STARTING = "starting"

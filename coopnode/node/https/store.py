@@ -12,12 +12,15 @@ from pathlib import Path
 from urllib.parse import quote, urlsplit
 
 import msgspec
-from cryptography import x509
-from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 
 from coopnode.common.data_dir import DataDirectory, fsync_path, mkdir_durably, write_durably
 from coopnode.common.i18n import Message
+from coopnode.common.lazy_imports import lazy_imports
+
+with lazy_imports():
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
 
 
 @dataclass(frozen=True, slots=True)

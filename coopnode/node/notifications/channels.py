@@ -16,19 +16,23 @@ from email.policy import Policy
 from email.utils import formataddr, formatdate
 from typing import Protocol
 
-import aiosmtplib
 from yarl import URL
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import _
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.schemas import Json, to_json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory.feeds.credentials import is_private_host
 from coopnode.node.webhook_dispatcher import WebhookHost
 from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, PolicyResolver
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
+
+with lazy_imports():
+    import aiosmtplib
+
+    from coopnode.inventory.feeds import credentials
 
 SMTP_TIMEOUT_S = 30.0
 SMTP_PORT, SMTPS_PORT = 587, 465
@@ -176,7 +180,7 @@ class SmtpServer:
     @property
     def is_local(self) -> bool:
         """Whether the server is on this machine or the local network."""
-        return is_private_host(self.host)
+        return credentials.is_private_host(self.host)
 
 
 async def _connect_to_public_address(server: SmtpServer) -> socket.socket:

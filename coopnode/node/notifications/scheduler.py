@@ -15,10 +15,10 @@ from functools import partial
 from coopnode.common import i18n
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import _, format_datetime
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
-from coopnode.governance.views import GovernanceView
-from coopnode.node.notifications import backups, certificate, moderation, orders, procedure, reconvene, security
+from coopnode.node.notifications import backups, certificate, security
 from coopnode.node.notifications.channels import (
     NotificationChannel,
     NotificationDeliveryError,
@@ -31,6 +31,10 @@ from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
+
+with lazy_imports():
+    from coopnode.governance import views
+    from coopnode.node.notifications import moderation, orders, procedure, reconvene
 
 log = logging.getLogger(__name__)
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
@@ -57,7 +61,7 @@ def get_due_reminders(
         return []
     sent = _get_sent_ids(tx, channel)
     notifications = [alert for alert in _build_alerts(tx, context, url) if alert.notification_id not in sent]
-    for poll in GovernanceView(tx, context).list_awaiting_ballot():
+    for poll in views.GovernanceView(tx, context).list_awaiting_ballot():
         assert poll.opens_ms is not None, "the poll is open"
         assert poll.closes_ms is not None
         soon_ms = poll.closes_ms - DAY_MS
@@ -145,10 +149,15 @@ def _get_sent_ids(tx: Transaction, channel: DeliveryChannel) -> set[str]:
 
 VOTE_SOURCE = NotificationSource(get_due_reminders, mark_reminder_sent, VOTES_POLL_INTERVAL_S)
 SECURITY_SOURCE = NotificationSource(security.get_due_notices, security.mark_notice_sent, ORDERS_POLL_INTERVAL_S)
+# The lambdas defer the imports until the node has a way to send notifications.
 MODERATION_SOURCE = NotificationSource(
-    moderation.get_due_statements, moderation.mark_statement_sent, VOTES_POLL_INTERVAL_S
+    lambda *args: moderation.get_due_statements(*args),
+    lambda *args: moderation.mark_statement_sent(*args),
+    VOTES_POLL_INTERVAL_S,
 )
-ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent, ORDERS_POLL_INTERVAL_S)
+ORDER_SOURCE = NotificationSource(
+    lambda *args: orders.get_due_notifications(*args), lambda *args: orders.mark_sent(*args), ORDERS_POLL_INTERVAL_S
+)
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:

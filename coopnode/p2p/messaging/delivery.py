@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import outbox, recovery
@@ -21,6 +22,7 @@ from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PAT
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
+from coopnode.protocol.catalog.records import GROUP_BUY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
@@ -319,8 +321,10 @@ def run_message_maintenance(
     mailbox = MessageBox(tx, context)
     if check_recovery_requests:
         mailbox.post_commit.merge(recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx)))
-    for handler in MESSAGE_HANDLERS.values():
-        handler.process_pending(mailbox)
+    # Group buys are the only work of the handlers that leaves no row in a feature's table.
+    if MESSAGE_HANDLERS.is_loaded or tx.meta.has_feature_data() or own_records.get_own_records(tx, context, GROUP_BUY):
+        for handler in MESSAGE_HANDLERS.load().values():
+            handler.process_pending(mailbox)
     mailbox.run_timers()
     return mailbox.post_commit
 

@@ -35,5 +35,24 @@ class MessageHandler:
     """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""
 
 
-MESSAGE_HANDLERS: dict[str, MessageHandler] = {}
-"""Handlers by message kind."""
+class HandlerRegistry:
+    """The handlers of all features, which are imported when the node first has a message to handle."""
+
+    def __init__(self) -> None:
+        self.loader: Callable[[], dict[str, MessageHandler]] | None = None
+        """Imports the features. Set by `node.registry`, because they are in higher layers."""
+        self._handlers: dict[str, MessageHandler] | None = None
+
+    @property
+    def is_loaded(self) -> bool:
+        """Whether the features have been imported."""
+        return self._handlers is not None
+
+    def load(self) -> dict[str, MessageHandler]:
+        """Return the handlers by message kind."""
+        if self._handlers is None and self.loader is not None:
+            self._handlers = self.loader()
+        return self._handlers or {}
+
+
+MESSAGE_HANDLERS = HandlerRegistry()

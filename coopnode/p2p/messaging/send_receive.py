@@ -147,7 +147,7 @@ class MessageBox:
             seed=context.keys.signing_seed,
             private=private_data,
         )
-        MESSAGE_HANDLERS[kind].validate(message, thread.first_message)
+        MESSAGE_HANDLERS.load()[kind].validate(message, thread.first_message)
         messages.check_thread_id(message)
         self._store_message(message, private_data, context.env.now_ms())
         self._enqueue(message)
@@ -179,7 +179,7 @@ class MessageBox:
         try:
             while self._pending_threads:
                 kind, thread_id = self._pending_threads.pop(0)
-                MESSAGE_HANDLERS[kind].handle_thread(self, thread_id)
+                MESSAGE_HANDLERS.load()[kind].handle_thread(self, thread_id)
         finally:
             self._is_processing = False
             self._pending_threads.clear()
@@ -247,7 +247,7 @@ class MessageBox:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "a message must be sent by its author or returned to them")
         if context.member_id not in map(messages.get_party_member_id, message.parties):
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "this member is not a party to the message")
-        handler = MESSAGE_HANDLERS.get(message.kind)
+        handler = MESSAGE_HANDLERS.load().get(message.kind)
         if handler is None:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown message kind '{message.kind}'")
         identity = membership.get_identity(message.member_id)
@@ -336,7 +336,7 @@ class MessageBox:
             )
         message = messages.decode_direct_message(stored.data)
         self.tx.messages.delete(own_message_id)
-        if MESSAGE_HANDLERS[message.kind].should_resend(message):
+        if MESSAGE_HANDLERS.load()[message.kind].should_resend(message):
             self._displaced.append((message, messages.decode_private_part(message, stored.private)))
 
     def _resend_displaced(self) -> None:

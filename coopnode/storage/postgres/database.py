@@ -22,7 +22,7 @@ from coopnode.storage.database import (
     WrappedStorageError,
     bind_tables,
 )
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import MIGRATION_SET, build_migrations
 from coopnode.storage.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL, ROWID, get_table_layouts
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
@@ -115,7 +115,7 @@ def check_version(connection: sqlite3.Connection) -> None:
         )
     if versions.LEGACY_MIGRATION in applied:
         raise IncompatibleSchemaError(versions.LEGACY_SCHEMA_MESSAGE)
-    known_migrations = {migration.name for migration in migrations.pending(UtilsDatabase(memory=True))}
+    known_migrations = {migration.name for migration in build_migrations().pending(UtilsDatabase(memory=True))}
     if applied != known_migrations:
         relation = "an older" if applied < known_migrations else "a newer"
         raise StorageError(
@@ -140,7 +140,7 @@ def open_read_only(url: str) -> Iterator[Transaction]:
 
 def apply_migrations(connection: PostgresConnection) -> None:
     """Create or upgrade the schema. If it is already current, no write privileges are needed."""
-    known_migrations = migrations.pending(UtilsDatabase(memory=True))
+    known_migrations = build_migrations().pending(UtilsDatabase(memory=True))
     with _read_transaction(cast(sqlite3.Connection, connection)) as reader:
         applied = _get_applied_migrations(reader)
         problem = versions.describe_incompatible_schema(reader) if applied else ""
@@ -156,7 +156,7 @@ def apply_migrations(connection: PostgresConnection) -> None:
                 migration.fn(connection)  # type: ignore[arg-type]  # Migrations only call execute().
                 connection.execute(
                     "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES (?, ?, now()::text)",
-                    (migrations.name, migration.name),
+                    (MIGRATION_SET, migration.name),
                 )
         version_row = (versions.REQUIRED_VERSION_KEY, __version__.encode())
         connection.execute("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", version_row)
@@ -177,5 +177,5 @@ def _read_transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connec
 def _get_applied_migrations(connection: sqlite3.Connection) -> set[str]:
     if connection.execute("SELECT to_regclass('_sqlite_migrations')::text").fetchone()[0] is None:
         return set()
-    rows = connection.execute("SELECT name FROM _sqlite_migrations WHERE migration_set = ?", (migrations.name,))
+    rows = connection.execute("SELECT name FROM _sqlite_migrations WHERE migration_set = ?", (MIGRATION_SET,))
     return {row[0] for row in rows}

@@ -13,7 +13,7 @@ from functools import cache
 from typing import Any
 
 from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import build_migrations
 
 ROWID = "rowid"
 GAPLESS_SEQ_TABLE = "gossip_items"
@@ -51,7 +51,7 @@ class TableLayout:
 def get_table_layouts(until: str | None = None) -> dict[str, TableLayout]:
     """Return all tables in creation order, optionally as they were before the migration named *until*."""
     scratch: Any = Database(memory=True)
-    migrations.apply(scratch, stop_before=until)
+    build_migrations().apply(scratch, stop_before=until)
     layouts = {}
     for name, sql in scratch.execute(
         "SELECT name, sql FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%' ORDER BY rowid"

@@ -16,6 +16,7 @@ import coopnode
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.schemas import (
     MAX_LIMIT,
     MAX_OFFSET,
@@ -28,21 +29,24 @@ from coopnode.common.schemas import (
 )
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.rpc import parse_member_id
-from coopnode.goal_rooms import testimonials
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
-from coopnode.shopping import rfqs as shopping_rfqs
-from coopnode.shopping import views as shopping_views
 from coopnode.storage import Transaction
-from coopnode.web.api import endpoints, openapi
+from coopnode.web.api import endpoints
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.middleware import response_cache
 from coopnode.web.middleware.responses import matches_etag, prefers_type
 from coopnode.web.monitoring import peer_status
-from coopnode.web.rendering.templates import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.proofs import ProofService
-from coopnode.web.shop import json_ld
+
+with lazy_imports():
+    from coopnode.goal_rooms import testimonials
+    from coopnode.shopping import rfqs as shopping_rfqs
+    from coopnode.shopping import views as shopping_views
+    from coopnode.web.api import openapi
+    from coopnode.web.shop import json_ld
 
 __all__ = ["MAX_LIMIT", "MAX_OFFSET", "MAX_ROWS", "MAX_ROW_OFFSET"]
 

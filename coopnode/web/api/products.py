@@ -17,6 +17,7 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
@@ -32,8 +33,11 @@ from coopnode.web.api.catalog import (
     uncached_response,
 )
 from coopnode.web.api.routing import bind_operation, parse_query
-from coopnode.web.services import listing_lookup, search_forwarding
-from coopnode.web.shop import json_ld
+from coopnode.web.services import listing_lookup
+
+with lazy_imports():
+    from coopnode.web.services import search_forwarding
+    from coopnode.web.shop import json_ld
 
 INVALID_PRODUCT_ID = 2**64
 

@@ -20,7 +20,7 @@ from aiohttp.typedefs import Middleware
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.responses import Handler
-from coopnode.web.rendering import templates
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY, LANGUAGE_COOKIE, get_request_language
 
 MAX_CACHE_BYTES = 32 * 1024 * 1024
 API_TTL_MS, PAGE_TTL_MS = 60_000, 10_000
@@ -117,7 +117,7 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
         # The tunnel shares this cache with the public port, but has fewer routes.
         if request.match_info.http_exception is not None or not is_cacheable_request(request):
             return await handler(request)
-        language = "" if responses.is_api_request(request) else templates.get_request_language(request)
+        language = "" if responses.is_api_request(request) else get_request_language(request)
         key = request.rel_url.raw_path_qs, request.headers.get(hdrs.ACCEPT, ""), language
         # Read the version before running the handler, so a concurrent write can only make the entry newer than its
         # label.
@@ -125,7 +125,7 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
         entry = cache.get(key, version, now_ms)
         if entry is None:
             response = await handler(request)
-            if not isinstance(response, web.Response) or templates.CACHEABLE_AGES_KEY not in response:
+            if not isinstance(response, web.Response) or CACHEABLE_AGES_KEY not in response:
                 return response
             entry = create_cache_entry(response, now_ms)
             if "near" not in request.query:  # buyers are promised that their location is not stored
@@ -139,7 +139,7 @@ def is_cacheable_request(request: web.Request) -> bool:
     """Return whether all clients get the same response: an API read, or a page read without a session or cart."""
     if request.method not in ("GET", "HEAD"):
         return False
-    return responses.is_api_request(request) or request.cookies.keys() <= {templates.LANGUAGE_COOKIE}
+    return responses.is_api_request(request) or request.cookies.keys() <= {LANGUAGE_COOKIE}
 
 
 def get_data_version(node: NodeRuntime) -> Hashable:
@@ -159,7 +159,7 @@ def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:
     # The size counts three copies: the pieces, the filled body and the compressed body.
     return CachedResponse(
         body.split(AGE_PLACEHOLDER.encode()),
-        response[templates.CACHEABLE_AGES_KEY],
+        response[CACHEABLE_AGES_KEY],
         headers,
         etag,
         now_ms,

@@ -24,10 +24,14 @@ from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
 from coopnode.web.middleware.rate_limit import REJECTION_DELAY_S, ClientRateLimiter, get_client_key
-from coopnode.web.rendering import templates
+from coopnode.web.rendering.headers import DEFAULT_CSP, get_request_language
+
+with lazy_imports():
+    from coopnode.web.rendering import templates
 
 log = logging.getLogger(__name__)
 MAX_BODY_BYTES = 256 * 1024
@@ -83,9 +87,7 @@ async def add_security_headers(request: web.Request, response: web.StreamRespons
     if is_api_request(request):
         response.headers["Content-Security-Policy"] = "default-src 'none'; frame-ancestors 'none'"
     else:
-        response.headers.setdefault(
-            "Content-Security-Policy", templates.DEFAULT_CSP
-        )  # the verification page sets its own
+        response.headers.setdefault("Content-Security-Policy", DEFAULT_CSP)  # the verification page sets its own
 
 
 @web.middleware
@@ -93,7 +95,7 @@ async def locale_middleware(request: web.Request, handler: Handler) -> web.Strea
     """Use the visitor's language for web pages. API responses are never translated."""
     if is_api_request(request):
         return await handler(request)
-    with i18n.use_locale(templates.get_request_language(request)):
+    with i18n.use_locale(get_request_language(request)):
         return await handler(request)
 
 

@@ -23,24 +23,17 @@ from yarl import URL
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
-from coopnode.node.hosting import archive_encryption
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, parse_tenant_host
 from coopnode.node.runtime import NodeRuntime
-from coopnode.web.admin.tenant_export import CLOSE_COMMAND, HOST_COMMAND_HEADER
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.middleware.responses import ADMIN_API_PATH
-from coopnode.web.rendering import templates
-from coopnode.web.rendering.templates import (
-    LANGUAGE_COOKIE,
-    get_cart_cookie_name,
-    get_orders_cookie_name,
-    get_return_cookie_name,
-)
+from coopnode.web.rendering.headers import LANGUAGE_COOKIE
 from coopnode.web.workers.proxy_to_node import (
     CHUNK_BYTES,
     PROXY_TIMEOUT,
@@ -48,6 +41,11 @@ from coopnode.web.workers.proxy_to_node import (
     filter_proxy_headers,
     stream_upstream_response,
 )
+
+with lazy_imports():
+    from coopnode.node.hosting import archive_encryption
+    from coopnode.web.admin import tenant_export
+    from coopnode.web.rendering import templates
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 DISK_USAGE_TTL_MS = 60_000
@@ -128,13 +126,13 @@ class TenantProxy:
                     allow_redirects=False,
                 ) as upstream,
             ):
-                command = upstream.headers.get(HOST_COMMAND_HEADER)
+                command = upstream.headers.get(tenant_export.HOST_COMMAND_HEADER)
                 if command is None:
                     return await _rewrite_response(request, prefix, upstream)
         except (aiohttp.ClientConnectionError, TimeoutError) as error:
             raise NodeError("This shop is temporarily unavailable.", status=503, code="closed") from error
 
-        if command == CLOSE_COMMAND:
+        if command == tenant_export.CLOSE_COMMAND:
             await supervisor.mark_moved(tenant.name)
             return see_other(f"{prefix}/")
         async with supervisor.export_tenant(
@@ -190,9 +188,9 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
         LANGUAGE_COOKIE,
         admin_sessions.get_session_cookie_name(member_id),
         admin_sessions.get_device_cookie_name(member_id),
-        get_cart_cookie_name(member_id),
-        get_orders_cookie_name(member_id),
-        get_return_cookie_name(member_id),
+        templates.get_cart_cookie_name(member_id),
+        templates.get_orders_cookie_name(member_id),
+        templates.get_return_cookie_name(member_id),
     )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)
     # Request an uncompressed response because it is rewritten here and compressed afterwards. Without `Via`, remote

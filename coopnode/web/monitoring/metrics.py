@@ -16,9 +16,9 @@ import msgspec
 import coopnode
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import _
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
-from coopnode.governance.views import GovernanceView
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
 from coopnode.node.liveness import report as liveness
@@ -37,6 +37,9 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
+
+with lazy_imports():
+    from coopnode.governance import views
 
 
 class MetricsCollector:
@@ -172,7 +175,7 @@ def _get_liveness_series(report: LivenessReport, now_ms: int) -> Iterator[Metric
 
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> DatabaseMetrics:
     membership, (message_count, since_ms) = context.membership, tx.messages.get_backlog()
-    governance = None if membership is None else GovernanceView(tx, context, CatalogReader(tx, context))
+    governance = None if membership is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
     return DatabaseMetrics(
         members=0 if membership is None else len(membership.roster.current),
         finalized_slot=-1 if membership is None else membership.roster.slot,

@@ -42,14 +42,9 @@ from coopnode.web.rendering import (
     order_filters,
     treasury_filters,
 )
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.shop import json_ld
 
-DEFAULT_CSP = (
-    "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; form-action 'self'; base-uri 'none'; "
-    "connect-src 'self'; frame-ancestors 'none'"
-)
-CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
-"""Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
 SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
 """Request key for a session token that has replaced the one in the cookie."""
 MAX_DASHBOARD_CHANGES = 5
@@ -58,7 +53,6 @@ ACCOUNT_TEMPLATES = frozenset(
     for name in ("login", "confirm", "account", "totp", "recovery_codes", "users", "user_invitation", "audit_log")
 )
 """Pages that work before the node has a co-op."""
-LANGUAGE_COOKIE = "language"
 CART_PATH = "/cart"
 ContextBuilder = Callable[[Transaction, CatalogReader], Json]
 
@@ -71,12 +65,6 @@ class PageVisitor:
     """The current URL, used as a return address."""
     session_token: str = ""
     """The session cookie's value, not yet validated."""
-
-
-def get_request_language(request: web.Request) -> str:
-    """Return the language from the visitor's cookie, falling back to Accept-Language."""
-    chosen = i18n.find_supported_locale([request.cookies.get(LANGUAGE_COOKIE, "")])
-    return chosen or i18n.negotiate_locale(request.headers.get("Accept-Language", ""))
 
 
 def get_cart_cookie_name(member_id: bytes) -> str:

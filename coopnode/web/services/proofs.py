@@ -8,15 +8,18 @@ from __future__ import annotations
 
 from coopnode.catalog.queries import CatalogCache
 from coopnode.common.errors import NotFoundError
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus import state_proofs
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.goal_rooms import testimonials
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.governance import offer_proof
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.web.services import listing_lookup
+
+with lazy_imports():
+    from coopnode.goal_rooms import testimonials
 
 MAX_CACHED_PROOFS = 100
 

@@ -10,9 +10,9 @@ from coopnode.catalog.queries import CatalogCache
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.node.runtime import NodeRuntime
-from coopnode.web.admin import routes
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.templates import LANGUAGE_COOKIE, read_static_file
+from coopnode.web.rendering.headers import LANGUAGE_COOKIE
+from coopnode.web.rendering.templates import read_static_file
 from coopnode.web.services.checkout import CheckoutService
 from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop import (
@@ -65,7 +65,6 @@ def create_routes(
     yield from governance.create_routes(node, cache)
     yield from guide_pages.create_routes(node, cache)
     yield from legal_pages.create_routes(node, cache)
-    yield from routes.create_routes(node, cache, shopping)
     yield from create_static_routes()
 
 

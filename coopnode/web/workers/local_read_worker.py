@@ -30,7 +30,7 @@ from coopnode.web.api import catalog, products
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
 from coopnode.web.middleware.responses import Handler
-from coopnode.web.rendering.templates import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.shop import catalog as catalog_pages
 from coopnode.web.workers import ipc
 

@@ -26,7 +26,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.web.middleware import response_cache, responses
 from coopnode.web.middleware.responses import Handler
-from coopnode.web.rendering.templates import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.workers import ipc
 
 log = logging.getLogger(__name__)

@@ -608,8 +608,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/test_tunnel_server.py::test_stalled_relayed_tunnels_do_not_block_other_callers",
         ),
         (
-            " and route.resource.canonical in SHARED_PATHS",
-            ' and "{" not in route.resource.canonical',
+            " and (route.path in paths or route.path.startswith(IMAGE_PATH))",
+            "",
             "unit/web/test_tunnel_server.py::test_tunnel_serves_only_what_peers_need",
         ),
         (

@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from coopnode.accounts.audit import SENSITIVE_OPERATIONS
-from coopnode.node.registry import OPERATIONS
+from coopnode.node.registry import load_operations
 from tests.unit.cli.runner import NodeCli
 
+OPERATIONS = load_operations()
 IBAN = "DE89370400440532013000"
 
 

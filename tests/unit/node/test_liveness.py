@@ -21,6 +21,7 @@ from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.p2p import overlay
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
+from coopnode.web.control_operations import ControlOperations
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.shutdown import ShutdownController
 from coopnode.web.workers.pool import WorkerPool
@@ -244,7 +245,10 @@ async def wait_for_connections(shop: LiveNode, count: int) -> None:
 
 @asynccontextmanager
 async def open_cli(shop: LiveNode, tmp_path: Path) -> AsyncIterator[NodeCli]:
-    control, cli = ControlServer(shop.node, ShutdownController()), NodeCli(tmp_path)
+    control, cli = (
+        ControlServer(shop.node, lambda: ControlOperations(shop.node, ShutdownController())),
+        NodeCli(tmp_path),
+    )
     cli.home = shop.data_dir.path
     await control.start(shop.data_dir)
     try:

@@ -9,11 +9,12 @@ from typing import Any, get_type_hints
 import msgspec.inspect
 import pytest
 
-import coopnode.web.control_socket  # noqa: F401 - (imports the requests that need a running node)
+import coopnode.web.control_operations  # noqa: F401 - (imports the requests that need a running node)
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
 from coopnode.core.post_commit import PostCommit
-from coopnode.node.registry import OPERATIONS
+from coopnode.node.registry import find_operation, load_operations
 
+OPERATIONS = load_operations()
 OPEN_FIELDS = {
     "AddListing.listing",
     "BarcodeSuggestion.listing",
@@ -72,3 +73,8 @@ def test_requests_and_results_have_no_untyped_fields() -> None:
         for field in find_untyped_fields(msgspec.inspect.type_info(root), request_type.__name__, visited)
     }
     assert untyped == OPEN_FIELDS
+
+
+@pytest.mark.parametrize("name", OPERATIONS)
+def test_operation_is_registered_under_the_first_part_of_its_name(name: str) -> None:
+    assert find_operation(name) is OPERATIONS[name]

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.node.registry import OPERATIONS
+from coopnode.node.registry import load_operations
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
@@ -24,6 +24,7 @@ from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import ADDRESS, CUSTOMER, OrderEnvironment
 
+OPERATIONS = load_operations()
 MALFORMED_VALUES: tuple[Any, ...] = (
     *(None, True, -1, 0, 1.5, float("nan"), 2**53 + 1, 2**300, b"\xff"),
     *("", "x" * 70_000, "\ud800", "a\0b", "a\nb"),

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.storage import Database, StorageError, Transaction, open_database
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import MIGRATION_SET
 
 
 def database_path(tmp_path: Path) -> Path:
@@ -62,7 +62,7 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
     connection.close()
     assert applied == ["v001_baseline"]
-    assert migrations.name == "coopnode"
+    assert MIGRATION_SET == "coopnode"
 
 
 def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:

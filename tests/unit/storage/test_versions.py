@@ -15,7 +15,7 @@ import pytest
 from coopnode import __version__
 from coopnode.storage import StorageError, database, open_database, versions
 from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import build_migrations
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -23,14 +23,14 @@ KILLED_MIGRATION_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
 from coopnode.storage import open_database
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import MIGRATION_SET, MIGRATIONS, build_migrations
 from tests.support.migrations import pending_migrations
 
 def v999_is_killed(db):
     os.kill(os.getpid(), signal.SIGKILL)
 
 with pending_migrations():
-    migrations()(v999_is_killed)
+    MIGRATIONS.append(v999_is_killed)
     open_database(Path(sys.argv[1]))
 """
 
@@ -44,7 +44,7 @@ def later_release() -> Iterator[None]:
 def create_old_database(path: Path) -> list[str]:
     """Create a database with an older schema and return its applied migrations."""
     db: Any = Database(path)
-    migrations.apply(db, stop_before=FIRST_PENDING_MIGRATION)
+    build_migrations().apply(db, stop_before=FIRST_PENDING_MIGRATION)
     db.conn.execute("INSERT INTO meta (name, value) VALUES ('kept', x'01')")
     db.conn.commit()
     db.conn.close()

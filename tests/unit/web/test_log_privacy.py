@@ -92,7 +92,7 @@ async def test_every_route_with_a_token_is_redacted(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     try:
         async with running_node(coop.create("Anna")[0]) as node:
-            routes = {resource.canonical for resource in app.create_app(node.node).router.resources()}
+            routes = {route.resource.canonical for route in app.create_app(node.node).router.routes() if route.resource}
     finally:
         coop.close()
     paths = [path for route in routes if (path := re.sub(r"\{(link|\w*token)\}", "CANARY", route)) != route]

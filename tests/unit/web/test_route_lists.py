@@ -16,7 +16,7 @@ from coopnode.web.workers.pool import WORKER_ROUTES
 
 @pytest.fixture(scope="module")
 def routes() -> set[str]:
-    return {resource.canonical for resource in create_app(cast(NodeRuntime, None)).router.resources()}
+    return {route.resource.canonical for route in create_app(cast(NodeRuntime, None)).router.routes() if route.resource}
 
 
 def test_worker_and_search_routes_exist(routes: set[str]) -> None:

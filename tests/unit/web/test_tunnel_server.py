@@ -47,8 +47,10 @@ async def get_status(client: aiohttp.ClientSession, path: str, headers: dict[str
 
 
 async def test_tunnel_serves_only_what_peers_need(anna: RunningNode) -> None:
-    routes = create_app(anna.node)[TUNNEL_APP_KEY].router.resources()
-    assert {route.canonical for route in routes} >= tunnel_server.SHARED_PATHS
+    routes = create_app(anna.node)[TUNNEL_APP_KEY].router.routes()
+    paths = {route.resource.canonical for route in routes if route.resource}
+    others = {path for path in paths if not path.startswith(("/coop/", "/api/v1/proved/"))}
+    assert others == {"/api/v1/members", "/images/{hash}"}
     async with tunnel_session(anna.node.context, anna.url) as client:
         assert await get_status(client, GENESIS_PATH) == 200
         for path in ("/metrics", "/admin", "/login", "/", "/api/v1/changes", "/gossip/v1"):

@@ -18,7 +18,7 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.p2p.catalog_sync import TrieSync
-from coopnode.web.control_socket import ControlServer
+from coopnode.web.control_operations import ControlOperations
 from coopnode.web.shutdown import ShutdownController
 from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.unit.protocol.builders import MemoryCatalog, make_member
@@ -57,10 +57,10 @@ def test_totals_sum_all_streams() -> None:
 
 
 async def call_control(live_node: LiveNode, name: str) -> Any:
-    control: ControlServer = live_node.__dict__.setdefault(
-        "control", ControlServer(live_node.node, ShutdownController())
+    control: ControlOperations = live_node.__dict__.setdefault(
+        "control", ControlOperations(live_node.node, ShutdownController())
     )
-    return msgspec.to_builtins(await control._dispatch(name, {}))
+    return msgspec.to_builtins(await control.dispatch(name, {}))
 
 
 async def wait_for_sync(live_node: LiveNode) -> Any:

@@ -82,7 +82,7 @@ def test_clock_skew_of_a_day_has_no_effect(order_env: OrderEnvironment, days: in
 def test_order_with_a_full_thread_does_not_block_others(
     order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    context, handler = order_env.net["anna"].context, MESSAGE_HANDLERS["order"]
+    context, handler = order_env.net["anna"].context, MESSAGE_HANDLERS.load()["order"]
     context.write(
         context.publisher.report_data_loss, context.member_id
     )  # Anna stops responding for 30 seconds, so both requests are deferred.
@@ -93,7 +93,7 @@ def test_order_with_a_full_thread_does_not_block_others(
             raise ProtocolError(RejectionReason.QUOTA, "the thread is full")
         handler.validate(message, first)
 
-    monkeypatch.setitem(MESSAGE_HANDLERS, "order", replace(handler, validate=check))
+    monkeypatch.setitem(MESSAGE_HANDLERS.load(), "order", replace(handler, validate=check))
     order_env.net.clock.tick(1)
     order_env.post.run_maintenance()
     order_env.post.deliver_all()

@@ -17,7 +17,7 @@ from coopnode.core import keystore
 from coopnode.node import backup, upgrade_backup
 from coopnode.storage import StorageError
 from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.migrations import migrations
+from coopnode.storage.migrations import build_migrations
 from tests.support import postgres
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import read_applied_migrations
@@ -52,11 +52,11 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     keystore.save_keys(data_dir.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
     url = postgres.get_server().url(data_dir.database)
     config.save_config(data_dir.config, config.NodeConfig(name="Mill", database_url=url))
-    all_migrations = migrations.pending(Database(memory=True))
+    all_migrations = build_migrations().pending(Database(memory=True))
     names = [migration.name for migration in all_migrations]
     old_migrations = all_migrations[: names.index(FIRST_PENDING_MIGRATION)]
     with monkeypatch.context() as patch:
-        patch.setattr(database, "migrations", SimpleNamespace(name=migrations.name, pending=lambda _: old_migrations))
+        patch.setattr(database, "build_migrations", lambda: SimpleNamespace(pending=lambda _: old_migrations))
         db = database.PostgresDatabase(data_dir.database, url)
         db.write(lambda tx: tx.meta.set("kept", b"\x01"))
         db.close()

@@ -23,7 +23,7 @@ from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings
 from coopnode.sales.payments.rpc_schemas import ListPaymentMethods
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.admin.order_forms import get_required_permission
-from coopnode.web.control_socket import ControlServer
+from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.shop.goal_rooms import NEW_GOAL_PATH
 from coopnode.web.shutdown import ShutdownController
@@ -412,7 +412,7 @@ async def test_account_pages_work_without_a_coop(owner: AdminSession) -> None:
 
 
 async def test_commands_are_audited(node: RunningNode) -> None:
-    dispatch = ControlServer(node.node, ShutdownController())._dispatch
+    dispatch = ControlOperations(node.node, ShutdownController()).dispatch
     await dispatch("user.add", {"username": "ben", "role": "catalog"})
     await dispatch("user.list", {})
     link = await dispatch("login", {"username": "ben"})

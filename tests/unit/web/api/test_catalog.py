@@ -34,7 +34,7 @@ from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.web import app
 from coopnode.web.api import catalog, chain_and_joining
-from coopnode.web.control_socket import ControlServer
+from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import responses
 from coopnode.web.monitoring.peer_status import list_peers
 from coopnode.web.shutdown import ShutdownController
@@ -632,8 +632,8 @@ async def test_control_socket_serves_search(coop: LocalCoop) -> None:
     (shop,) = coop.create("Anna")
     shop.publish_records([listing_record("s", "Saw")])
     async with running_node(shop) as node:
-        control = ControlServer(node.node, ShutdownController())
-        body = msgspec.to_builtins(await control._dispatch("search", {"text": "saw"}))
+        control = ControlOperations(node.node, ShutdownController())
+        body = msgspec.to_builtins(await control.dispatch("search", {"text": "saw"}))
         assert [item["sku"] for item in body["listings"]] == ["s"]
         assert (await list_peers(node.node)).peers == []
 

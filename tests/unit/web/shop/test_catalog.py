@@ -14,7 +14,7 @@ import pytest
 from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, CreateProposal
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.rendering import filters
-from coopnode.web.rendering.templates import DEFAULT_CSP
+from coopnode.web.rendering.headers import DEFAULT_CSP
 from tests.support.rpc import rpc
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, listing_record, running_node, stock_record
 

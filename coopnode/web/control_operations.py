@@ -1,0 +1,317 @@
+"""The operations of the control socket: all RPC operations, plus those that need the network or the search index."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from functools import cached_property
+from typing import Any
+
+import msgspec
+
+from coopnode.accounts import audit as audit_log
+from coopnode.accounts.rpc_schemas import AuditOutcome
+from coopnode.catalog import barcode_lookup
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.rpc_schemas import SearchListings
+from coopnode.catalog.schemas import ListingSearchResponse
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import NodeError
+from coopnode.common.lazy_imports import lazy_imports
+from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
+from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
+from coopnode.governance.rpc_schemas import (
+    BallotStatus,
+    ConfirmBallot,
+    ExportSecretPoll,
+    MinutesVerification,
+    SecretPollExport,
+    VerifyMinutes,
+)
+from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
+from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
+from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
+from coopnode.node.connectivity import report as connectivity
+from coopnode.node.connectivity.findings import describe_invitation_problem
+from coopnode.node.hosting.supervisor import TenantSupervisor
+from coopnode.node.https.rpc_schemas import RenewCertificate
+from coopnode.node.liveness import report as liveness
+from coopnode.node.notifications import scheduler
+from coopnode.node.registry import find_operation, get_operation
+from coopnode.node.rpc_schemas import (
+    Acknowledgment,
+    CreateLoginLink,
+    GetStatus,
+    GetSyncReport,
+    InviteTenant,
+    ListPeers,
+    NodeStatus,
+    NotificationTestReport,
+    PeerList,
+    ReloadedSettings,
+    ReloadSettings,
+    RestartNode,
+    RuntimeStatus,
+    SendTestNotification,
+    StartSync,
+    StartSyncResult,
+    StartTenant,
+    StopNode,
+    StopTenant,
+    SyncReport,
+    TenantInvitation,
+)
+from coopnode.node.runtime import NodeRuntime
+from coopnode.node.secret_polls import fetch_export_records
+from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
+from coopnode.p2p.ballot_confirmation import confirm_ballots
+from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
+from coopnode.p2p.sync.manual_sync import OnDemandSync
+from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
+from coopnode.web.api.catalog import MAX_LIMIT
+from coopnode.web.middleware import admin_sessions
+from coopnode.web.monitoring import peer_status
+from coopnode.web.monitoring.metrics import MetricsCollector
+from coopnode.web.monitoring.readiness import ReadinessChecker
+from coopnode.web.monitoring.request_metrics import RequestMetrics
+from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
+from coopnode.web.shutdown import ShutdownController
+
+with lazy_imports():
+    from coopnode.governance import audit
+    from coopnode.governance.members import founding
+    from coopnode.node.succession import operations as succession
+    from coopnode.web.api import shopping as shopping_api
+
+_AUDITED_NODE_OPERATIONS = (
+    *(JoinCoop, JoinSuccessor, RunFeed, AcceptFeedChanges, ReportFeedSale, CreateLoginLink, RenewCertificate),
+    *(InviteTenant, StartTenant, StopTenant),
+)
+"""The operations outside the registry that change stored data."""
+
+
+class ControlOperations:
+    """Runs the commands of the CLI on a running node."""
+
+    def __init__(
+        self,
+        node: NodeRuntime,
+        shutdown: ShutdownController,
+        services: WebServices | None = None,
+        supervisor: TenantSupervisor | None = None,
+        metrics: MetricsCollector | None = None,
+    ) -> None:
+        self._node = node
+        self._supervisor = supervisor or TenantSupervisor(node.context.data_dir, node.context.env)
+        self._shutdown = shutdown
+        self._cache = CatalogCache()
+        self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
+        self._services = services or WebServices(node)
+        self._manual_sync: OnDemandSync | None = None
+        self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
+            # Catalog
+            SearchListings: self._search,
+            # Shopping
+            MatchShoppingList: lambda request: self._shopping_api.match_for_member(request),
+            PlanShoppingTrip: lambda request: self._shopping_api.plan_for_member(request),
+            # Governance
+            JoinCoop: self._join_coop,
+            JoinSuccessor: self._join_successor,
+            CreateInvitation: self._create_invitation,
+            ConfirmBallot: self._confirm_ballot,
+            ExportSecretPoll: self._export_secret_poll,
+            VerifyMinutes: self._verify_minutes,
+            # Feeds
+            AddFeed: self._add_feed,
+            RunFeed: self._run_feed,
+            AcceptFeedChanges: self._accept_feed_changes,
+            ReportFeedSale: lambda request: node.feeds.report_sale(request),
+            LookUpBarcode: self._look_up_barcode,
+            # Node
+            GetStatus: self._get_status,
+            ListPeers: self._list_peers,
+            StartSync: self._start_sync,
+            GetSyncReport: self._get_sync_report,
+            CreateLoginLink: lambda request: admin_sessions.create_login_link(node, request),
+            SendTestNotification: self._send_test_notification,
+            RenewCertificate: lambda request: node.certificates.renew(force=request.force),
+            InviteTenant: self._invite_tenant,
+            StartTenant: self._start_tenant,
+            StopTenant: self._stop_tenant,
+            ReloadSettings: self._reload_settings,
+            StopNode: self._request_stop,
+            RestartNode: self._request_restart,
+        }
+
+    @cached_property
+    def _shopping_api(self) -> shopping_api.ShoppingApi:
+        return shopping_api.ShoppingApi(self._node, self._cache, self._services.shopping)
+
+    def stop(self) -> None:
+        """Cancel a sync that a command has started."""
+        if self._manual_sync is not None:
+            self._manual_sync.stop()
+
+    async def dispatch(self, name: str, arguments: dict[str, Any]) -> object:
+        """Run the operation called *name* and audit it. Raises NodeError, StorageError, or ValueError for bad input."""
+        request_type = next((known for known in self._node_operations if get_operation_name(known) == name), None)
+        request = parse_request(request_type or get_operation(name).request_type, arguments)
+        operation, outcome = find_operation(name), AuditOutcome.FAILED
+        is_read_only = not isinstance(request, _AUDITED_NODE_OPERATIONS) and (not operation or operation.is_read_only)
+        try:
+            result = await self._node_operations.get(type(request), self._node.execute)(request)
+            outcome = AuditOutcome.OK
+        finally:
+            if event := audit_log.describe_command(request, outcome, is_read_only=is_read_only):
+                await self._node.record_audit_event(event)
+        return result
+
+    # Operations that need more than a transaction
+
+    async def _search(self, request: SearchListings) -> ListingSearchResponse:
+        node, text, limit, offset = self._node, request.text, request.limit, request.offset
+        page = await listing_lookup.search_remote(node, self._cache, text, min(limit, MAX_LIMIT), offset)
+        if page is None:
+            page = await node.read(
+                lambda tx: listing_lookup.search_local(
+                    node, tx, CatalogReader(tx, node.context, self._cache), text, limit, offset
+                )
+            )
+        return msgspec.convert(page, ListingSearchResponse)
+
+    async def _list_peers(self, request: ListPeers) -> PeerList:
+        return await peer_status.list_peers(self._node)
+
+    async def _get_status(self, request: GetStatus) -> NodeStatus:
+        node = self._node
+        status = await node.execute(request)
+        transfers = await peer_status.format_transfers(node, await node.sync_scheduler.get_progress())
+        last_change_seq = await node.read(lambda tx: tx.catalogs.get_last_change_seq())
+        status.connectivity = await connectivity.get_report(node)
+        status.liveness = await liveness.get_report(node)
+        status.runtime = RuntimeStatus(
+            url=node.url,
+            is_searchable=node.indexer.searchable_seq >= last_change_seq,
+            warnings=await self._metrics.list_warnings(),
+            transfers=transfers,
+            forwarded_queries=dict(node.forwarder.counts),
+            restrictions=await peer_status.get_restrictions(node),
+            metrics=await self._metrics.collect(),
+        )
+        return status
+
+    async def _start_sync(self, request: StartSync) -> StartSyncResult:
+        """Start syncing with all connected peers, replacing any earlier manually started sync."""
+        membership = self._node.context.require_membership()
+        if self._manual_sync is not None:
+            self._manual_sync.stop()
+        self._manual_sync = OnDemandSync(self._node, self._node.gossiper, self._node.sync_scheduler)
+        others = sum(member_id != self._node.context.member_id for member_id in membership.roster.active)
+        return StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
+
+    async def _get_sync_report(self, request: GetSyncReport) -> SyncReport:
+        if self._manual_sync is None:
+            raise NodeError("No sync has been started. Run `coopnode sync` to sync with the other members.")
+        status = await self._manual_sync.get_status()
+        member_ids = [head.stream.member_id for head in status.missing_heads]
+        return SyncReport(
+            peers_contacted=status.peers_contacted,
+            peers_synced=status.peers_synced,
+            peers_failed=status.peers_failed,
+            records_in=status.records_in,
+            bytes_in=status.bytes_in,
+            transfers=await peer_status.format_transfers(self._node, status.streams),
+            unavailable_catalogs=await peer_status.get_member_names(self._node, member_ids),
+            is_catch_up_finished=status.is_catch_up_finished,
+            is_in_sync=status.is_in_sync,
+        )
+
+    async def _join_coop(self, request: JoinCoop) -> JoinResult:
+        result = await founding.join_coop(self._node.context, request)
+        await self._node.start_coop_services()
+        return result
+
+    async def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
+        fetched = await succession.fetch_successor(self._node.context, request)
+        return await self._node.write(succession.join_successor, self._node.context, *fetched)
+
+    async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
+        node = self._node
+        if request.endpoints:
+            return await node.execute(request)
+        request.endpoints = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
+        result, report = await node.execute(request), await connectivity.get_report(node)
+        assert report.peer_access is not None
+        result.warning = describe_invitation_problem(report.peer_access, result.warning)
+        return result
+
+    async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
+        return NotificationTestReport(await scheduler.send_test_notification(self._node))
+
+    async def _look_up_barcode(self, request: LookUpBarcode) -> BarcodeSuggestion:
+        """Return what other members publish about the product with this barcode."""
+        context = self._node.context
+        search_service = SearchService(self._node.indexer, context)
+        result = await self._node.read(
+            lambda tx: barcode_lookup.look_up_barcode(
+                search_service, tx, CatalogReader(tx, context, self._cache), request.gtin
+            )
+        )
+        return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
+
+    async def _add_feed(self, request: AddFeed) -> FeedView:
+        """Add an inventory feed and run it immediately."""
+        feed = await self._node.execute(request)
+        self._node.feeds.wake()
+        return feed
+
+    async def _run_feed(self, request: RunFeed) -> FeedRunResult:
+        return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
+
+    async def _accept_feed_changes(self, request: AcceptFeedChanges) -> FeedRunResult:
+        return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, accept=True)
+
+    async def _confirm_ballot(self, request: ConfirmBallot) -> BallotStatus:
+        await confirm_ballots(self._node)
+        return await self._node.execute(request)
+
+    async def _export_secret_poll(self, request: ExportSecretPoll) -> SecretPollExport:
+        await fetch_export_records(self._node, self._node.forwarder, request.proposal)
+        return await self._node.execute(request)
+
+    async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
+        """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""
+        node = self._node
+        report = await node.read(audit.audit_chain, node.context)
+        for _, poll_id, root in report.unverified:
+            await fetch_ballots(node, node.forwarder, poll_id, root)
+        for poll_id, message_ids in report.missing_messages.items():
+            await fetch_trustee_messages(node, node.forwarder, poll_id, message_ids)
+        if report.unverified or report.missing_messages:
+            report = await node.read(audit.audit_chain, node.context)
+        return report.to_result()
+
+    async def _invite_tenant(self, request: InviteTenant) -> TenantInvitation:
+        urls = dict.fromkeys([*self._node.reachability.advertised_urls, self._node.local_url])
+        result = await self._create_invitation(CreateInvitation(days=1, endpoints=list(urls)))
+        return TenantInvitation(result.invitation)
+
+    async def _start_tenant(self, request: StartTenant) -> Acknowledgment:
+        await self._supervisor.start_tenant(request.name, request.passphrase)
+        return Acknowledgment()
+
+    async def _stop_tenant(self, request: StopTenant) -> Acknowledgment:
+        await self._supervisor.stop_tenant(request.name)
+        return Acknowledgment()
+
+    async def _reload_settings(self, request: ReloadSettings) -> ReloadedSettings:
+        self._node.settings.reload()
+        return ReloadedSettings(self._node.settings.list_pending())
+
+    async def _request_stop(self, request: StopNode) -> Acknowledgment:
+        self._shutdown.stop()
+        return Acknowledgment()
+
+    async def _request_restart(self, request: RestartNode) -> Acknowledgment:
+        self._shutdown.restart()
+        return Acknowledgment()

@@ -1,0 +1,62 @@
+"""Groups of routes whose handlers are imported when the first request for them arrives."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property
+from typing import Any, NoReturn
+
+from aiohttp import web
+
+
+class LazyRoutes(web.AbstractResource):
+    """The routes that *create_routes* returns, all of whose paths start with one of *prefixes*.
+
+    The application's own routes are tried first, and then the groups in the order in which they were registered.
+    """
+
+    def __init__(self, prefixes: tuple[str, ...], create_routes: Callable[[], Iterable[web.AbstractRouteDef]]) -> None:
+        super().__init__()
+        self._prefixes, self._create_routes = prefixes, create_routes
+
+    @cached_property
+    def _router(self) -> web.UrlDispatcher:
+        router = web.UrlDispatcher()
+        router.add_routes(self._create_routes())
+        return router
+
+    async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
+        """Return the matching route, or else the methods that the request's path allows."""
+        if not request.rel_url.path_safe.startswith(self._prefixes):
+            return None, set()
+        match = await self._router.resolve(request)
+        if isinstance(match.http_exception, web.HTTPMethodNotAllowed):
+            return None, match.http_exception.allowed_methods
+        return None if match.http_exception is not None else match, set()
+
+    def __iter__(self) -> Iterator[web.AbstractRoute]:
+        return iter(self._router.routes())
+
+    def __len__(self) -> int:
+        return len(self._router.routes())
+
+    @property
+    def canonical(self) -> str:
+        """The root, so that the router asks this group about every path that it cannot resolve otherwise."""
+        return "/"
+
+    def raw_match(self, path: str) -> bool:
+        """Return False: no route can be added to the group from outside."""
+        return False
+
+    def get_info(self) -> Any:
+        """Return no details."""
+        return {}
+
+    def url_for(self, **kwargs: str) -> NoReturn:
+        """Raise TypeError: a group has no URL."""
+        raise TypeError("a group of routes has no URL")
+
+    def add_prefix(self, prefix: str) -> NoReturn:
+        """Raise TypeError: a group cannot be part of a sub-application."""
+        raise TypeError("a group of routes cannot be moved")

@@ -1,0 +1,23 @@
+"""The headers and cookies of pages that the middleware needs for every request, without the template engine."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from aiohttp import web
+
+from coopnode.common import i18n
+
+DEFAULT_CSP = (
+    "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; form-action 'self'; base-uri 'none'; "
+    "connect-src 'self'; frame-ancestors 'none'"
+)
+CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
+"""Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
+LANGUAGE_COOKIE = "language"
+
+
+def get_request_language(request: web.Request) -> str:
+    """Return the language from the visitor's cookie, falling back to Accept-Language."""
+    chosen = i18n.find_supported_locale([request.cookies.get(LANGUAGE_COOKIE, "")])
+    return chosen or i18n.negotiate_locale(request.headers.get("Accept-Language", ""))

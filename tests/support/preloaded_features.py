@@ -1,0 +1,16 @@
+"""Imports the features that a node loads on first use, so that forked nodes do not each pay for them."""
+
+from __future__ import annotations
+
+from typing import cast
+
+import coopnode.cli.rpc_local
+import coopnode.web.control_operations  # noqa: F401
+from coopnode.node.registry import load_operations
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p import mdns  # noqa: F401
+from coopnode.storage import _sqlite_utils  # noqa: F401
+from coopnode.web.app import create_app
+
+load_operations()
+len(create_app(cast(NodeRuntime, None)).router.routes())

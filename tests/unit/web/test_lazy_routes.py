@@ -1,0 +1,48 @@
+"""Routes that are loaded on first use resolve as if they had been registered at startup."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import cast
+
+from aiohttp import web
+from aiohttp.test_utils import make_mocked_request
+
+from coopnode.node.runtime import NodeRuntime
+from coopnode.web.app import create_app
+from coopnode.web.lazy_routes import LazyRoutes
+
+
+async def respond(_: web.Request) -> web.Response:
+    return web.Response()
+
+
+async def test_group_is_created_once_and_only_for_its_paths() -> None:
+    created: list[str] = []
+
+    def create_routes() -> Iterator[web.RouteDef]:
+        created.append("admin")
+        yield web.post("/admin/{page}", respond)
+
+    router = web.UrlDispatcher()
+    router.register_resource(LazyRoutes(("/admin",), create_routes))
+    assert isinstance((await router.resolve(make_mocked_request("GET", "/cart"))).http_exception, web.HTTPNotFound)
+    assert created == []
+    assert dict(await router.resolve(make_mocked_request("POST", "/admin/orders"))) == {"page": "orders"}
+    error = (await router.resolve(make_mocked_request("GET", "/admin/orders"))).http_exception
+    assert isinstance(error, web.HTTPMethodNotAllowed)
+    assert error.allowed_methods == {"POST"}
+    assert created == ["admin"]
+
+
+async def test_no_route_is_outside_its_group_or_shadowed_by_an_earlier_group() -> None:
+    lazy, eager = create_app(cast(NodeRuntime, None)).router, web.UrlDispatcher()
+    for resource in dict.fromkeys(route.resource for route in lazy.routes()):
+        assert resource is not None
+        eager.register_resource(resource)
+    request = make_mocked_request("GET", "/")
+    for method, path in {(route.method, route.resource.canonical) for route in eager.routes() if route.resource}:
+        example = request.clone(method=method, rel_url=re.sub(r"\{\w+\}", "1" * 32, path))
+        expected = await eager.resolve(example)
+        assert expected.http_exception is not None or (await lazy.resolve(example)).route is expected.route, path
