@@ -1,0 +1,152 @@
+"""Map a listing onto the category tree, from the seller's own category and the title.
+
+The result depends only on the seller's catalog, so it is the same on every node. Where the words fit several
+categories, the listing goes into their common parent, or into none: the seller can then map it by hand.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache, lru_cache
+from os.path import commonprefix
+from types import MappingProxyType
+
+from coopnode.catalog.categories.tree import CategoryPath, get_default_tree
+from coopnode.catalog.search.tokenizer import fold_text
+
+CategoryMappings = Mapping[tuple[str, ...], CategoryPath]
+"""A seller's choices: the co-op's category for some of its own. Each also applies to the subcategories."""
+NO_MAPPINGS: CategoryMappings = MappingProxyType({})
+
+_Match = tuple[CategoryPath, bool]
+"""A category that a keyword names, and whether it does so only within the parent category."""
+_WORD = re.compile(r"[^\W\d_]+")
+_LIST_SEPARATOR = re.compile(r"[&,/+]| (?:and|und|et) ")
+_TITLE_DETAILS = re.compile(r"[,(|]| (?:[-–\d]|(?:for|with|without|in|fur|mit|ohne|aus|pour|avec|sans|en|au|aux|a) )")
+_ENDINGS = ("s", "es", "e", "n", "en", "x")
+_MIN_COMPOUND_PART = 4
+_VAGUE_LABELS = frozenset(
+    {"accessories", "accessoires", "zubehor", "oils", "ole", "huiles", "water", "wasser", "eaux", "the", "son"}
+    | {"pots", "topfe", "bags", "sacs", "tops", "hosen", "rocke", "wasche", "locks", "fittings", "protection"}
+    | {"storage", "lager", "metals", "plastics", "sockets", "farben", "pates", "school", "spreads", "helmets"}
+)
+"""Parts of labels that, like keywords marked with "~", mean something else outside their parent category."""
+
+
+def classify_listing(
+    category: tuple[str, ...], title: str, language: str = "", mappings: CategoryMappings = NO_MAPPINGS
+) -> CategoryPath:
+    """Return a listing's path in the co-op's tree, such as ("food", "baking"), or () if that is unclear.
+
+    *category* is the seller's own path. *title* is used only if that does not lead to a leaf of the tree.
+    """
+    path = classify_category(category, mappings)
+    if path and path not in _get_branches():
+        return path
+    words = _WORD.findall(_TITLE_DETAILS.split(fold_text(title), 1)[0])
+    if not words:
+        return path
+    if language.startswith("fr"):  # the noun comes first: "farine de blé"
+        phrases = [" ".join(words[:3]), words[0]]
+    else:  # only the last noun says what it is: a cheese grater is not cheese
+        phrases = [" ".join(words[-2:]), *(reversed(words) if path else words[-1:])]
+    for phrase in phrases:
+        if paths := _narrow((path,), phrase):
+            return _get_common_path(paths)
+    return path
+
+
+def classify_category(category: tuple[str, ...], mappings: CategoryMappings = NO_MAPPINGS) -> CategoryPath:
+    """Return the path in the co-op's tree for one of a seller's categories, or () if that is unclear."""
+    for depth in range(len(category) if mappings else 0, 0, -1):
+        if category[:depth] in mappings:
+            return _follow_names(mappings[category[:depth]], category[depth:])
+    return _follow_names((), category)
+
+
+@lru_cache(maxsize=4_096)  # Categories repeat within a catalog.
+def _follow_names(start: CategoryPath, names: tuple[str, ...]) -> CategoryPath:
+    """Descend from *start* by each of the seller's category names, ignoring those that do not fit."""
+    paths: tuple[CategoryPath, ...] = (start,)
+    for name in names:
+        parts = (_WORD.findall(part) for part in _LIST_SEPARATOR.split(fold_text(name)))
+        paths = _drop_parents([path for words in parts for path in _match_name(paths, words)]) or paths
+    return _get_common_path(paths)
+
+
+def _match_name(parents: tuple[CategoryPath, ...], words: Sequence[str]) -> tuple[CategoryPath, ...]:
+    """Return the categories below *parents* that a name such as "Bicycle tires" can mean."""
+    if paths := _narrow(parents, " ".join(words)):
+        return paths
+    for word in words[:-1]:  # a leading word may set the scope for the last one
+        if (scope := _narrow(parents, word)) and (paths := _narrow(scope, words[-1])):
+            return paths
+    phrases = (" ".join(words[-2:]), *reversed(words))
+    return next(filter(None, (_narrow(parents, phrase) for phrase in phrases)), ())
+
+
+def _narrow(parents: tuple[CategoryPath, ...], phrase: str) -> tuple[CategoryPath, ...]:
+    """Return the categories in or below *parents* that a phrase names."""
+    matches = _get_keywords().get(phrase) or (() if " " in phrase else _match_compound(phrase))
+    if not matches:
+        return ()
+    return _drop_parents(
+        [
+            path
+            for path, is_vague in matches
+            for parent in parents
+            if path[: len(parent)] == parent and not (is_vague and len(parent) < len(path) - 1)
+        ]
+    )
+
+
+@lru_cache(maxsize=16_384)
+def _match_compound(word: str) -> Sequence[_Match]:
+    """Match the longest known ending of a compound such as "Weizenmehl"."""
+    keywords = _get_keywords()
+    endings = (word[start:] for start in range(_MIN_COMPOUND_PART, len(word) - _MIN_COMPOUND_PART + 1))
+    return next((keywords[ending] for ending in endings if ending in keywords), ())
+
+
+def _drop_parents(paths: Sequence[CategoryPath]) -> tuple[CategoryPath, ...]:
+    if len(paths) < 2:
+        return tuple(paths)
+    parents = {path[:depth] for path in paths for depth in range(len(path))}
+    return tuple(sorted(set(paths) - parents))
+
+
+def _get_common_path(paths: Sequence[CategoryPath]) -> CategoryPath:
+    return paths[0] if len(paths) == 1 else tuple(commonprefix(paths))
+
+
+@cache
+def _get_branches() -> frozenset[CategoryPath]:
+    return frozenset(category.path[:-1] for category in get_default_tree())
+
+
+@cache
+def _get_keywords() -> dict[str, list[_Match]]:
+    """Return the categories that each normalized word or phrase names, in the singular and the plural."""
+    exact: dict[str, list[_Match]] = defaultdict(list)
+    inflected: dict[str, list[_Match]] = defaultdict(list)
+    for category in get_default_tree():
+        labels = [part.strip() for label in category.labels for part in _LIST_SEPARATOR.split(fold_text(label))]
+        for keyword in (*labels, *category.keywords):
+            phrase = " ".join(_WORD.findall(keyword))
+            match = (category.path, keyword.startswith("~") or phrase in _VAGUE_LABELS)
+            exact[phrase].append(match)
+            for form in _inflect(phrase, is_plural=keyword in labels):
+                inflected[form].append(match)
+    return {phrase: list(dict.fromkeys(inflected[phrase] + exact[phrase])) for phrase in [*inflected, *exact]}
+
+
+def _inflect(phrase: str, *, is_plural: bool) -> Iterable[str]:
+    """Return the possible plurals of a keyword, or the possible singulars of a label."""
+    if not is_plural:
+        endings = _ENDINGS if len(phrase) > _MIN_COMPOUND_PART else ("s",)
+        return [phrase[:-1] + "ies"] if phrase.endswith("y") else [phrase + ending for ending in endings]
+    if phrase.endswith("ies"):
+        return [phrase[:-3] + "y", phrase[:-1]]
+    return [phrase + "s", phrase + "e", *([phrase[:-1]] if phrase.endswith(("s", "en", "e")) else [])]

@@ -1,0 +1,110 @@
+"""The co-op's category tree: a default tree, changed by the members' votes.
+
+A category is identified by its path of IDs, such as ("food", "baking"), which is the same in every language. Votes add,
+rename and remove categories but never move one, so a vote does not change what is indexed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cache, lru_cache
+from pathlib import Path
+
+CategoryPath = tuple[str, ...]
+"""Category IDs from the root down. The empty path is the root."""
+LANGUAGES = ("en", "de", "fr")
+PARAMETER_PREFIX = "category_"
+"""Followed by a path joined with "_", the policy parameter that holds a category's labels; empty if it is removed."""
+LABEL_SEPARATOR = "|"
+
+
+@dataclass(frozen=True, slots=True)
+class Category:
+    """One category of the tree."""
+
+    path: CategoryPath
+    labels: tuple[str, ...]
+    """In the order of `LANGUAGES`. The first stands in for any that is missing."""
+    keywords: tuple[str, ...] = ()
+
+    @property
+    def id(self) -> str:
+        """The path as it appears in URLs and commands: food/baking."""
+        return "/".join(self.path)
+
+    def get_label(self, language: str) -> str:
+        """Return the label in a language such as "de" or "de-CH", or else in English."""
+        return dict(zip(LANGUAGES, self.labels, strict=False)).get(language[:2]) or self.labels[0]
+
+
+class CategoryTree:
+    """An immutable tree. Iteration yields each category before its subcategories."""
+
+    def __init__(self, categories: Iterable[Category]) -> None:
+        """Build the tree from categories that follow their parents. Those without a parent are dropped."""
+        self._categories: dict[CategoryPath, Category] = {}
+        self._children: dict[CategoryPath, list[Category]] = {(): []}
+        for category in categories:
+            if category.path[:-1] in self._children:
+                self._categories[category.path] = category
+                self._children[category.path[:-1]].append(category)
+                self._children[category.path] = []
+
+    def __iter__(self) -> Iterator[Category]:
+        return self._walk(())
+
+    def get(self, path: CategoryPath) -> Category | None:
+        """Return the category with this path, if any."""
+        return self._categories.get(path)
+
+    def list_children(self, path: CategoryPath = ()) -> tuple[Category, ...]:
+        """Return the direct subcategories of a category, or the top-level categories."""
+        return tuple(self._children.get(path, ()))
+
+    def list_ancestors(self, path: CategoryPath) -> tuple[Category, ...]:
+        """Return the categories along *path* from the top, as far as they exist."""
+        prefixes = (path[:depth] for depth in range(1, len(path) + 1))
+        return tuple(self._categories[prefix] for prefix in prefixes if prefix in self._categories)
+
+    def _walk(self, path: CategoryPath) -> Iterator[Category]:
+        for child in self._children[path]:
+            yield child
+            yield from self._walk(child.path)
+
+
+@cache
+def get_default_tree() -> CategoryTree:
+    """Return the tree of a co-op that has not voted on its categories."""
+    categories: list[Category] = []
+    path: CategoryPath = ()
+    for line in Path(__file__).with_name("default_tree.txt").read_text("utf-8").splitlines():
+        if not line.startswith("#"):
+            name, *labels, keywords = line.split(" | ")
+            path = (*path[: name.count(" ")], name.strip())
+            categories.append(Category(path, tuple(labels), tuple(keywords.split())))
+    return CategoryTree(categories)
+
+
+def build_tree(policy: Mapping[str, int | str]) -> CategoryTree:
+    """Return the tree that results from a co-op's policy parameters."""
+    changes = ((name, str(value)) for name, value in policy.items() if name.startswith(PARAMETER_PREFIX))
+    return _apply_changes(tuple(sorted(changes)))
+
+
+def parse_category_id(text: str) -> CategoryPath:
+    """Return the path of a category ID such as "food/baking". The category need not exist."""
+    return tuple(filter(None, map(str.strip, text.replace(">", "/").split("/"))))
+
+
+@lru_cache(maxsize=8)
+def _apply_changes(changes: tuple[tuple[str, str], ...]) -> CategoryTree:
+    categories = {category.path: category for category in get_default_tree()}
+    for name, value in changes:  # sorted by name, so parents come first
+        path = tuple(name.removeprefix(PARAMETER_PREFIX).split("_"))
+        labels = tuple(label.strip() for label in value.split(LABEL_SEPARATOR))
+        if not labels[0]:
+            categories.pop(path, None)
+        elif all(path):
+            categories[path] = Category(path, labels)
+    return CategoryTree(categories.values())
