@@ -89,15 +89,25 @@ def compute_product_id(
 ) -> int:
     """Return a listing's product ID: its fingerprint by GTIN, else by brand and MPN, else by title.
 
-    *title* must be folded (normalized for search); *amount* is the package contents. Returns 0 if the listing is too
-    generic to identify, such as "bread". Raises ValueError if the GTIN is not numeric.
+    *title* is as the seller wrote it; *amount* is the package contents. Returns 0 if the listing is too generic to
+    identify, such as "bread". Raises ValueError if the GTIN is not numeric.
     """
+    title = tokenizer.fold_title(title)
     amount = _resolve_amount(title, amount, unit)
     return (
         _fingerprint_gtin(gtin, amount)
         or _fingerprint_mpn(brand, mpn, amount)
         or _fingerprint_title(title, brand, attributes, amount)
     )
+
+
+def compute_family_id(member_id: bytes, variant_of: str) -> int:
+    """Return the 64-bit ID that the variants of one seller's product share, or 0 for a listing that is no variant.
+
+    A family never spans sellers, so nobody can add variants to another's product. Search shows a hit only if neither
+    its product nor its family has been shown.
+    """
+    return int.from_bytes(blake2b(member_id + variant_of.encode(), digest_size=8).digest()) if variant_of else 0
 
 
 def compute_fingerprints(listing: Mapping[str, Any], title: str, amount: BaseAmount | None) -> Fingerprints:
