@@ -47,19 +47,22 @@ def demo(directory: Path | None, *, once: bool) -> None:
             if once:
                 output.print_line("All checks passed.")
                 return
-            _wait_for_interrupt(scenario.check_alive)
+            _wait_for_interrupt(scenario.check_alive, scenario.print_new_emails)
         except DemoFailedError as error:
             raise click.ClickException(sanitize_text(str(error))) from error
         finally:
             scenario.stop()
 
 
-def _wait_for_interrupt(check_alive: Callable[[], None]) -> None:
+def _wait_for_interrupt(check_alive: Callable[[], None], print_emails: Callable[[], None]) -> None:
     """Wait for Ctrl-C or for a node to exit."""
     try:
+        print_emails()
+        output.print_line("Emails to buyers, such as sign-in links, are not sent but printed here.")
         output.print_line("Open one of the URLs above in a browser. Ctrl-C stops all five nodes.")
         while True:
             check_alive()
+            print_emails()
             time.sleep(0.2)
     except KeyboardInterrupt:
         output.print_line("Stopping the five nodes.")

@@ -1,4 +1,4 @@
-"""Gives the demo shops their product images."""
+"""Gives the demo shops their images."""
 
 from __future__ import annotations
 

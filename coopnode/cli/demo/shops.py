@@ -9,6 +9,7 @@ from pathlib import Path
 from coopnode.catalog.places.rpc_schemas import PostalArea
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.cli.demo.illustrations import Illustration
+from coopnode.cli.demo.mail_server import SHOP_DOMAIN
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import ProfileInput
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
@@ -37,6 +38,11 @@ class DemoShop:
     extra_stock_file: str | None = None
 
     @property
+    def email(self) -> str:
+        """The shop's email address."""
+        return f"{self.dir_name}@{SHOP_DOMAIN}"
+
+    @property
     def profile(self) -> ProfileInput:
         """The shop's public profile."""
         latitude, longitude = self.coordinates
@@ -44,6 +50,7 @@ class DemoShop:
             name=self.name,
             text=self.description,
             address=self.address,
+            email=self.email,
             languages=["en", "de"],
             opening_hours=self.opening_hours,
             place=CoordinatesSchema(lat_e7=latitude, lon_e7=longitude),

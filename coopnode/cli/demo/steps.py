@@ -14,17 +14,19 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from coopnode.catalog.places.rpc_schemas import ImportPlaces
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.init import create_node
 from coopnode.cli.commands.inventory_import import import_file
 from coopnode.cli.commands.search import print_listings
 from coopnode.cli.commands.shopping import print_plan
+from coopnode.cli.demo.business import set_up_business
 from coopnode.cli.demo.illustrations import render_common_illustrations
 from coopnode.cli.demo.images import add_product_images
+from coopnode.cli.demo.mail_server import DemoMailServer
+from coopnode.cli.demo.orders import PAST_ORDERS, build_order, fulfill_past_orders, has_accepted_all, place_past_orders
 from coopnode.cli.demo.processes import DemoFailedError, DemoNode
-from coopnode.cli.demo.shops import POSTAL_AREAS, SHOPS, get_stock_files
+from coopnode.cli.demo.shops import SHOPS, get_stock_files
 from coopnode.client import (
     ApiClient,
     CartEstimateRequest,
@@ -33,14 +35,11 @@ from coopnode.client import (
     CustomerInput,
     ListMatchRequest,
     PostalAddress,
-    SellerOrderInput,
 )
 from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetPolicyParameter, MedianEffect
-from coopnode.node.rpc_schemas import GetStatus, SetProfile
-from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
-from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.shopping.rpc_schemas import PlanShoppingTrip
 from coopnode.shopping.schemas import ListOfferSchema
@@ -69,6 +68,7 @@ class DemoScenario:
     """Runs the demo on five nodes and records the duration of each step."""
 
     path: Path
+    mail_server: DemoMailServer = field(default_factory=DemoMailServer)
     nodes: list[DemoNode] = field(default_factory=list)
     timings: list[tuple[str, float]] = field(default_factory=list)
     roots: dict[str, str] = field(default_factory=dict)
@@ -82,11 +82,12 @@ class DemoScenario:
         self._start_nodes()
         self._create_coop()
         self._import_inventory()
-        self._add_images()
+        self._set_up_shops()
         self._wait_for_convergence()
         self._search_catalog()
         self._create_storefront()
         self._plan_trip()
+        self._add_past_orders()
         self._order_as_guest()
         self._vote_on_fee()
         self.timings.append(("total", time.monotonic() - started))
@@ -97,6 +98,18 @@ class DemoScenario:
             node.request_stop()
         for node in self.nodes:
             node.wait_until_stopped()
+        self.mail_server.stop()
+
+    def print_new_emails(self) -> None:
+        """Print the emails that the shops have sent to buyers since the last call."""
+        while not self.mail_server.inbox.empty():
+            email = self.mail_server.inbox.get()
+            body = email.get_body()
+            lines = [] if body is None else body.get_content().splitlines()
+            attachments = [f"Attached: {part.get_filename()}" for part in email.iter_attachments()]
+            output.print_line(f"Email to {email['To']}: {email['Subject']}")
+            for line in (*lines, *attachments):
+                output.print_line(f"  | {line}")
 
     def check_alive(self) -> None:
         """Raise DemoFailedError if a node has exited."""
@@ -109,7 +122,8 @@ class DemoScenario:
         with self._timed_step("five nodes started"):
             for shop in SHOPS:
                 node = DemoNode(shop, self.path / shop.dir_name)
-                node.member = create_node(node.data_dir, None, name=shop.name, port=0).member
+                settings = {"name": shop.name, "email": shop.email, "smtp_server": self.mail_server.address}
+                node.member = create_node(node.data_dir, None, port=0, **settings).member
                 self.nodes.append(node)
                 node.start()
             self._wait_for_all_nodes("nodes started", lambda node: node.get_client() is not None)
@@ -129,12 +143,6 @@ class DemoScenario:
     def _import_inventory(self) -> None:
         with self._timed_step("inventories imported"):
             for node in self.nodes:
-                node.execute(SetProfile(node.shop.profile))
-                node.execute(ImportPlaces(POSTAL_AREAS))
-                for request in node.shop.shipping:
-                    node.execute(request)
-                for method in node.shop.payment_methods:
-                    node.execute(AddPaymentMethod(method))
                 for file in get_stock_files(node.shop):
                     client = node.get_client()
                     if client is None:
@@ -147,8 +155,9 @@ class DemoScenario:
                         f"  {node.shop.name}: {output.pluralize(report.imported, 'product')} from {file.name}{skipped}"
                     )
 
-    def _add_images(self) -> None:
-        with self._timed_step("an image drawn for every product"), ThreadPoolExecutor() as executor:
+    def _set_up_shops(self) -> None:
+        with self._timed_step("profiles, legal pages and product images added"), ThreadPoolExecutor() as executor:
+            list(executor.map(set_up_business, self.nodes))
             list(executor.map(add_product_images, self.nodes))
 
     def _wait_for_convergence(self) -> None:
@@ -218,6 +227,12 @@ class DemoScenario:
         )
         print_plan(plan)
 
+    def _add_past_orders(self) -> None:
+        with self._timed_step(f"{len(PAST_ORDERS)} orders in each shop"), ThreadPoolExecutor() as executor:
+            list(executor.map(place_past_orders, self.nodes))
+            self._wait_for_all_nodes("shops with all orders accepted", has_accepted_all)
+            list(executor.map(fulfill_past_orders, self.nodes))
+
     def _order_as_guest(self) -> None:
         """Order the demo's shopping list from several sellers in one guest checkout on a single shop's site."""
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
@@ -232,7 +247,7 @@ class DemoScenario:
             parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).seller_carts
             checkout = client.check_out(
                 CheckoutRequest(
-                    orders=tuple(map(_build_order, parts)),
+                    orders=tuple(map(build_order, parts)),
                     customer=CustomerInput(name="A guest", email="guest@example.org"),
                     shipping_address=PostalAddress(
                         street="Mill Lane 9", postcode="6000", city="Lower Valley", country="CH"
@@ -289,7 +304,8 @@ class DemoScenario:
         return {member["member"]: member["state_root"] if member["complete"] else "" for member in response["members"]}
 
     def _get_voting_period_ms(self) -> int:
-        slowest_s = max(elapsed_s for _, elapsed_s in self.timings)
+        # Starting the nodes and creating the co-op show how fast this machine is.
+        slowest_s = max(elapsed_s for _, elapsed_s in self.timings[:2])
         return max(MIN_VOTING_PERIOD_MS, int(1_000 * slowest_s))
 
     def _is_replicated(self, node: DemoNode, seller_id: str) -> bool:
@@ -337,20 +353,6 @@ def require_condition(condition: bool, message: str) -> None:
 
 def _pick_cheapest(offers: Iterable[ListOfferSchema]) -> ListOfferSchema:
     return min(offers, key=lambda offer: (offer.cost is None, 0 if offer.cost is None else offer.cost.minor))
-
-
-def _build_order(part: SellerCartSchema) -> SellerOrderInput:
-    """Build the order for one seller's items in a cart estimate, with the estimated total as the price limit."""
-    require_condition(part.total is not None, f"{part.member_name} has none of its listed products available")
-    assert part.total is not None
-    items = tuple(OrderItemInput(sku=line.sku, quantity=line.quantity) for line in part.lines if line.quantity)
-    shipping_method = part.shipping_methods[part.selected_method].name
-    return SellerOrderInput(
-        member=part.member,
-        items=items,
-        max_total=MoneyInput(minor=part.total.minor, currency=part.total.currency),
-        shipping_method=shipping_method,
-    )
 
 
 def _count_storefront_items(storefront: dict[str, Any] | None) -> int:
