@@ -203,6 +203,14 @@ def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing
 # Shipping
 
 
+def measure_goods(lines: list[QuoteFields]) -> tuple[int, int]:
+    """Return the value in minor units and the weight in grams that decide the shipping fee for quote lines."""
+    goods = [(line, quantity) for line, quantity in list_quoted_lines(lines) if not is_deposit(line)]
+    goods_minor = sum(compute_line_amount(line, quantity) for line, quantity in goods)
+    weight_g = ceil(sum(_get_weight_g(line) * Fraction(quantity) for line, quantity in goods))
+    return goods_minor, weight_g
+
+
 def list_shipping_methods(
     terms: SellerTerms, request: Mapping[str, Any], lines: list[QuoteFields], currency: str
 ) -> list[QuoteFields]:
@@ -210,9 +218,7 @@ def list_shipping_methods(
     if not lines:
         return []
     profile = terms.get_profile()
-    goods = [(line, quantity) for line, quantity in list_quoted_lines(lines) if not is_deposit(line)]
-    goods_minor = sum(compute_line_amount(line, quantity) for line, quantity in goods)
-    weight_g = ceil(sum(_get_weight_g(line) * Fraction(quantity) for line, quantity in goods))
+    goods_minor, weight_g = measure_goods(lines)
     distance = _get_distance_m(request.get("place"), profile.get("place"))
     methods = [
         _build_shipping_method(shipping_terms, fee_minor)

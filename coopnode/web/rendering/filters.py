@@ -18,7 +18,7 @@ from markupsafe import Markup, escape
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
-from coopnode.common import i18n, image_processing, units
+from coopnode.common import i18n, image_processing, regions, units
 from coopnode.common.money import format_amount, format_base_price, format_money, format_number
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
@@ -30,6 +30,7 @@ from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.orders import descriptions as order_descriptions
+from coopnode.sales.shipping.delivered_price import estimate_delivered_price
 from coopnode.shopping import labels as shopping_labels
 from coopnode.shopping import opening_hours, trip_export
 from coopnode.shopping.trip_itinerary import ShoppingTrip
@@ -48,6 +49,8 @@ MINUTE, HOUR, DAY = 60, 3_600, 86_400
 
 def sanitize_text(text: str) -> str:
     """Remove control and bidirectional override characters from user text, and normalize line endings."""
+    if text.isprintable():  # the common case, and much faster to check
+        return text
     return _UNSAFE_CHARS.sub("", _LINE_ENDS.sub("\n", text))
 
 
@@ -99,6 +102,11 @@ def format_age(age_s: int) -> str:
     if age_s < 2 * DAY:
         return _("{number} h ago", number=age_s // HOUR)
     return _("{number} days ago", number=count(age_s // DAY))
+
+
+def is_stale(age_s: int | None) -> bool:
+    """Return whether a seller's catalog is old enough to warn buyers. None, for no catalog, is not."""
+    return age_s is not None and age_s > DAY
 
 
 def format_optimality_gap(trip: ShoppingTrip) -> str:
@@ -395,6 +403,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,
     "decision_class": format_decision_class,
+    "delivered_price": estimate_delivered_price,
     "distance": format_distance,
     "drawbacks": shopping_labels.describe_drawbacks,
     "duration": governance_labels.format_duration,
@@ -406,6 +415,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "initial": get_initial,
     "integer": count,
     "item_quantity": shopping_labels.format_item_quantity,
+    "language_name": lambda code: dict(regions.list_languages()).get(code, code),
     "listing_path": get_listing_path,
     "local_datetime": i18n.format_local_datetime,
     "map_url": get_map_url,

@@ -90,6 +90,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             estimate = checkout.estimate_cart(tx, catalog, cart, location.to_location())
             return {
                 "seller_carts": estimate.seller_carts,
+                **_load_images(catalog, estimate.seller_carts),
                 "delivery": estimate.consolidated_delivery,
                 "totals": estimate.totals,
                 "cart": cart,
@@ -415,6 +416,16 @@ def _get_member_details(tx: Transaction, context: NodeContext, catalog: CatalogR
         "shipping_country": business.country,
     }
     return {name: value for name, value in details.items() if value}
+
+
+def _load_images(catalog: CatalogReader, seller_carts: Sequence[SellerCartSchema]) -> Json:
+    """Return what the cart page needs to show images: `logos` by seller and `listings` by (seller, SKU)."""
+    logos, listings = {}, {}
+    for seller_cart in seller_carts:
+        member, member_id = seller_cart.member, bytes.fromhex(seller_cart.member)
+        logos[member] = catalog.get_member(member_id)["profile"].get("logo")
+        listings |= {(member, line.sku): catalog.get_listing(member_id, line.sku) for line in seller_cart.lines}
+    return {"logos": logos, "listings": listings}
 
 
 def _get_seller_countries(catalog: CatalogReader, parts: Sequence[SellerCartSchema]) -> list[str]:

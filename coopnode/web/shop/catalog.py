@@ -30,16 +30,15 @@ from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
-from coopnode.web.rendering.filters import get_gross_price_minor
+from coopnode.web.rendering.filters import get_gross_price_minor, get_image_path
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services import search_forwarding
 from coopnode.web.services.locations import look_up_location
-from coopnode.web.shop.governance import create_view
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
 PRODUCTS_PER_PAGE = 20
-HOME_FEATURED, HOME_MEMBERS, HOME_POLLS, HOME_NEW_MEMBERS = 8, 12, 4, 3
+HOME_CATEGORIES, HOME_FEATURED, HOME_MEMBERS = 8, 8, 6
 """Number of items in each section of the home page."""
 
 
@@ -56,23 +55,18 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            views = create_view(node, request, tx, catalog)
             featured = get_search_service().search(tx, SearchQuery(limit=HOME_FEATURED))
             members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
-            new_members = [
-                member
-                for member in views.list_members(catalog_api.MAX_ROWS, 0).members
-                if member.invited_by is not None and catalog.visibility.shows_member(bytes.fromhex(member.member))
-            ]
             return {
                 "total": featured.total,
                 "listing_count": sum(member["listings"] for member in members),
-                "categories": get_category_counts(featured),
+                "categories": [
+                    (category, _find_pictured_listing(get_search_service(), tx, catalog, category.value))
+                    for category in get_category_counts(featured)[:HOME_CATEGORIES]
+                ],
                 "featured": format_products(catalog, featured),
                 "members": members[:HOME_MEMBERS],
                 "member_count": len(members),
-                "polls": views.list_proposals(HOME_POLLS, 0).proposals,
-                "new_members": new_members[: -HOME_NEW_MEMBERS - 1 : -1],
             }
 
         return await render_page(node, catalog_cache, request, "shop/home.html", build, cacheable=True)
@@ -173,47 +167,59 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 else listing_service.get_local_listing(catalog, member_id, sku)
             )
             alternatives = find_alternative_offers(get_search_service(), tx, catalog, listing["member"], listing["sku"])
-            sellers = _get_seller_details(tx, catalog, alternatives, {})
-            shipping_methods = shipping_terms.list_shipping_terms(tx, member_id)
-            holder_id = node.context.get_trading_names(tx).find_holder(listing.get("brand", ""), member_id)
-            return {
+            return _build_offer_context(tx, catalog, [listing, *alternatives], {}) | {
                 "listing": listing,
-                "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
-                "seller": catalog.get_member(member_id),
-                "shipping_methods": shipping_methods,
-                "other_offers": alternatives,
-                "sellers": sellers,
+                "is_comparison": False,
+                "note": "",
                 "via": "" if via is None else str(via),
-                "coop_brand": brands.get_listing_brand(tx, node.context, catalog, listing),
             }
 
-        return await render_page(node, catalog_cache, request, "shop/listing.html", build, cacheable=forwarded is None)
+        return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=forwarded is None)
 
     def _build_comparison(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
     ) -> Json:
         """Return the context for comparing offers. The most detailed of the commonest title describes the product."""
         seller_counts = Counter(title for title, _member in {(offer["title"], offer["member"]) for offer in offers})
-        return {
+        return _build_offer_context(tx, catalog, sorted(offers, key=_price_sort_key), distances) | {
             "listing": max(offers, key=lambda offer: (seller_counts[offer["title"]], _detail_score(offer))),
-            "offers": sorted(offers, key=_price_sort_key),
+            "is_comparison": True,
+            "via": "",
+        }
+
+    def _build_offer_context(
+        tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
+    ) -> Json:
+        """Return the context for buying the first of a product's offers and comparing it with the others."""
+        offer, member_id = offers[0], bytes.fromhex(offers[0]["member"])
+        holder_id = node.context.get_trading_names(tx).find_holder(offer.get("brand", ""), member_id)
+        return {
+            "offer": offer,
+            "other_offers": offers[1:],
+            "seller": catalog.get_member(member_id),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
+            "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+            "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
+            "coop_brand": brands.get_listing_brand(tx, node.context, catalog, offer),
         }
 
     def _get_seller_details(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
     ) -> Json:
-        """Return each seller's shipping methods, distance and qualifications confirmed by other members."""
-        if not offers:
+        """Return what is shown about each seller where offers are compared."""
+        if len(offers) < 2:
             return {}
         criteria = {entry.member: entry.criteria for entry in GovernanceView(tx, node.context, catalog).list_roster()}
+        profiles = {offer["member"]: catalog.get_member(bytes.fromhex(offer["member"]))["profile"] for offer in offers}
         return {
             member: {
+                "logo": profile.get("logo"),
+                "country": profile.get("country", ""),
                 "criteria": criteria.get(member, ()),
                 "shipping_methods": shipping_terms.list_shipping_terms(tx, bytes.fromhex(member)),
                 "distance_m": distances.get(member),
             }
-            for member in {offer["member"] for offer in offers}
+            for member, profile in profiles.items()
         }
 
     return [
@@ -284,6 +290,14 @@ def format_products(catalog: CatalogReader, results: SearchResults, near: str = 
                 }
             )
     return cards
+
+
+def _find_pictured_listing(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, category: str
+) -> Json | None:
+    """Return a listing whose image can stand for a top-level category, or None."""
+    results = search_service.search(tx, SearchQuery(category=(category,), facets=False, limit=HOME_FEATURED))
+    return next(filter(get_image_path, format_products(catalog, results)), None)
 
 
 def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transaction, catalog: CatalogReader) -> Json:

@@ -27,6 +27,7 @@ from coopnode.web.rendering.filters import render_message
 from coopnode.web.rendering.templates import get_visitor, has_permission, render_page
 
 POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
+LATEST_PROPOSALS = 3
 CHARTED_POLICY = "fee_bp"
 """The policy parameter whose history is charted prominently: the fee that every member pays."""
 
@@ -86,6 +87,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
             return {
                 **asdict(views.list_members(MEMBERS_PER_PAGE, offset)),
                 **asdict(views.governance.get_tellers()),
+                "polls": views.list_proposals(LATEST_PROPOSALS, 0).proposals,
                 "charter": views.governance.list_charter_rules(),
                 "fee": views.get_policy(CHARTED_POLICY),
                 "criteria": parameters.get_criteria(membership.roster.policy),

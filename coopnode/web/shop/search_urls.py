@@ -55,7 +55,7 @@ class SearchParams:
     def __init__(self, query: Mapping[str, str]) -> None:
         """Parse a query string. Raises InvalidInputError if it is invalid."""
         self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
-        self._cursor = query.get("cursor", "")
+        self.cursor = query.get("cursor", "")
         self.explain = query.get("explain") == "1"
         if self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM):
             raise _invalid_url_error()
@@ -98,7 +98,7 @@ class SearchParams:
             near=near,
             sort=SearchSort.RELEVANCE if sort is SearchSort.DISTANCE and near is None else sort,
             limit=limit,
-            cursor=self._cursor,
+            cursor=self.cursor,
             explain=self.explain,
         )
 

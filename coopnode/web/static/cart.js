@@ -28,6 +28,7 @@ function showContents(contents) {
   const findNamesakes = () => [...cartForm.elements].filter(({ name }) => name === focused.name);
   const position = findNamesakes().indexOf(focused);
   cartForm.querySelector("[data-cart-contents]").replaceWith(contents);
+  contents.querySelectorAll("button[data-locate]").forEach(enableLocateButton);
   if (!focused.isConnected) {
     const control = findNamesakes()[position];
     control?.focus({ preventScroll: true });

@@ -15,8 +15,8 @@ for (const time of document.querySelectorAll("time")) {
   time.textContent = (isDay ? dateFormat : timeFormat).format(new Date(time.dateTime));
 }
 
-// Navigation scrolls horizontally on phones; bring the current item into view.
-for (const currentItem of document.querySelectorAll(".site-header nav [aria-current], .tabs [aria-current]")) {
+// Tabs scroll horizontally on phones; bring the current item into view.
+for (const currentItem of document.querySelectorAll(".tabs [aria-current]")) {
   currentItem.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
@@ -39,8 +39,8 @@ if (refreshing) {
 }
 
 // Geolocation is only available in secure contexts.
-for (const button of document.querySelectorAll("button[data-locate]")) {
-  if (!isSecureContext || !navigator.geolocation) continue;
+function enableLocateButton(button) {
+  if (!isSecureContext || !navigator.geolocation) return;
   const hint = document.getElementById(button.getAttribute("aria-describedby"));
   button.hidden = false;
   button.addEventListener("click", () => {
@@ -59,4 +59,11 @@ for (const button of document.querySelectorAll("button[data-locate]")) {
       { maximumAge: 600_000, timeout: 10_000 },
     );
   });
+}
+document.querySelectorAll("button[data-locate]").forEach(enableLocateButton);
+
+// Remove an image that fails to load, which uncovers the placeholder behind it.
+for (const image of document.querySelectorAll(".media img, .avatar img")) {
+  if (image.complete && image.currentSrc && !image.naturalWidth) image.remove();
+  else image.addEventListener("error", () => image.remove());
 }

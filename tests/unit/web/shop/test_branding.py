@@ -12,11 +12,13 @@ from PIL import Image
 
 from coopnode.common.branding import CoopBranding, parse_branding, read_branding
 from coopnode.common.errors import InvalidInputError
-from coopnode.governance.rpc_schemas import CastBallot
+from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, SetPolicyEffect
 from coopnode.web.rendering import colors
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
+
+HOUR_MS = 3_600_000
 
 
 def draw_logo() -> bytes:
@@ -53,10 +55,19 @@ async def test_branding_applies_on_every_site_once_the_vote_passes(tmp_path: Pat
         proposal_path = (await upload(member, "/admin/branding", draw_logo(), **look)).headers["Location"]
         (logo,) = await list_logos(node, proposal_path)
         assert await list_logos(node, "/") == set()
-        coop.advance_time(2)
+        # The test charter's voting period of two seconds is too short to rely on, so vote on a copy of the proposal.
+        effect = (await node.json(proposal_path.replace("/votes/", "/api/v1/proposals/").partition("?")[0]))["effect"]
+        proposal = await node.node.execute(
+            CreateProposal(
+                title="Again", effect=SetPolicyEffect(name="branding", value=effect["value"]), window_ms=HOUR_MS
+            )
+        )
+        coop.advance_time(3)
         assert await get_content_type(node, logo) == "image/webp"
-        await node.node.execute(CastBallot(proposal=re.findall("[0-9a-f]{64}", proposal_path)[0], choice="yes"))
-        coop.advance_time(30)
+        await node.node.execute(CastBallot(proposal=proposal.id, choice="yes"))
+        coop.advance_time(1)
+        coop.clock.ahead_ms += HOUR_MS
+        coop.advance_time(15)
     async with running_node(bert) as node:
         assert await list_logos(node, "/") == {logo}
         assert "/theme/a14a2c-ffe9b0.css" in parse_page(await node.get("/cart")).attribute_values("link", "href")

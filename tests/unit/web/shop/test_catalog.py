@@ -139,13 +139,12 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
     async with running_node(anna) as node:
         page = parse_page(await node.get("/?q=hammer"))
         assert "3 results for “hammer”" in page.text
-        assert "12 in stock · updated 4 min ago" in page.text
-        assert "sold out · updated 4 min ago" in page.text
-        assert "Stock unknown · listed 4 min ago" in page.text
+        assert "sold out" in page.text
+        assert "Updated" not in page.text, "cards mention their age only if it is worth a warning"
         assert "€1,234.56" in page.text
         assert "Price on request" in page.text
-        assert "B Bert & Söhne" in page.text
-        assert "This site lists all products of all 2 shops" in page.text
+        assert "Bert & Söhne" in page.text
+        assert "This site lists" not in page.text, "a complete catalog needs no explanation"
         assert page.attribute_values("input", "value") == ["hammer"]
         front = parse_page(await node.get("/"))
         assert "Shop from 2 independent businesses" in front.text
@@ -158,9 +157,10 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
         detail = parse_page(await node.get(link))
         assert "Heavy. Very." in detail.text
         assert "incl. 19 % tax" in detail.text, "prices include tax unless the listing says otherwise"
-        assert "4 min ago" in detail.text
-        api_links = [href for href in detail.attribute_values("a", "href") if href.startswith("/api/v1/listings/")]
-        assert (await node.json(api_links[0]))["title"] == "Hammer"
+        assert "12 in stock Updated 4 min ago" in detail.text
+        assert "freshness" in detail.attribute_values("span", "class")
+        assert "Stock unknown Updated 4 min ago" in parse_page(await node.get(link[:-1] + "m")).text
+        assert not [href for href in detail.attribute_values("a", "href") if href.startswith("/api/")]
 
 
 async def test_member_content_is_escaped(coop: LocalCoop) -> None:
@@ -281,12 +281,16 @@ async def test_member_pages_show_counts_and_ages(coop: LocalCoop) -> None:
     coop.clock.ahead_ms += 3 * 24 * 3600 * 1000
     async with running_node(anna) as node:
         page = parse_page(await node.get("/members"))
-        assert "2 members" in page.text
-        assert "Anna 0 products updated 3 days ago" in page.text
-        assert "Bert 1,200 products updated 3 days ago" in page.text
+        assert "2 sellers" in page.text
+        assert "Anna 0 products Updated 3 days ago" in page.text
+        assert "Bert 1,200 products Updated 3 days ago" in page.text
         assert "Product information from 2 shops is more than a day old." in page.text
         detail = parse_page(await node.get(f"/members/{bert.context.member_id.hex()}"))
-        assert bert.context.member_id.hex() in detail.text
+        assert bert.context.member_id.hex() not in detail.text
+        assert "Verified Bert has been a member of the co-op since" in detail.text
+        listing = parse_page(await node.get(f"/listing/{bert.context.member_id.hex()}/s1"))
+        assert "status warning" in listing.attribute_values("span", "class")
+        assert "This shop has not updated its offers recently" in listing.text
 
 
 async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> None:

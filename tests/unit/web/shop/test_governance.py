@@ -77,7 +77,7 @@ async def test_superseded_decision_links_to_the_later_one(four_members: InMemory
     second = run_poll(four_members, {"anna": 20}, title="<Low> fee", effect=FEE)
     async with serve_member(four_members) as node:
         proposal = await node.json(f"/api/v1/proposals/{first}")
-        for path in ("/", "/votes", f"/votes/{first}", f"/minutes/{proposal['block']}"):
+        for path in ("/about", "/votes", f"/votes/{first}", f"/minutes/{proposal['block']}"):
             page = parse_page(await node.get(path))
             assert "Superseded see <Low> fee" in page.text
             assert f"/votes/{second}" in page.attribute_values("a", "href")
