@@ -60,6 +60,7 @@ OPTIONAL_OR_INDIRECT_LIBRARIES = {
     "yarl",
 }
 IMPORT_NAMES = {
+    "google-i18n-address": "i18naddress",
     "pynacl": "nacl",
     "python-stdnum": "stdnum",
     "pillow": "PIL",

@@ -132,7 +132,7 @@ async def fill_cart(page: Page, shop: RunningNode) -> None:
 async def check_out(page: Page) -> None:
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")
-    await page.get_by_role("button", name=re.compile("Buy now for €")).click()
+    await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 3 orders")
 
 
@@ -181,7 +181,8 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     await page.get_by_label("Quantity").fill("6")
     await page.get_by_role("button", name="Add to cart").click()
     await page.get_by_role("button", name="Check out").click()
-    await page.get_by_role("button", name="Buy now for €4.46").click()  # 6 × 0.7425, rounded once
+    await expect(page.locator(".sum")).to_contain_text("€4.46")  # 6 × 0.7425, rounded once
+    await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_text("accepted", exact=True)).to_be_visible()
     (order_row,) = (await corner.perform(rpc(ListOrders)))["orders"]
     assert (order_row["total"]["minor"], order_row["for_guest"]) == (446, False)
@@ -218,7 +219,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     await page.get_by_label("Postal code").first.fill("6000")
     await page.get_by_label("City").first.fill("Lower Valley")
     await page.get_by_label("Country").first.select_option("CH")
-    await page.get_by_role("button", name=re.compile("Buy now for €")).click()
+    await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(2)
     await expect(page.get_by_text("waiting for the seller")).to_be_visible()

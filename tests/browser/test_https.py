@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -93,7 +92,7 @@ async def test_guest_orders_over_https(
             await page.get_by_role("button", name="Check out").click()
             await page.get_by_label("Name", exact=True).fill("Gil Guest")
             assert {cookie["secure"] for cookie in await page.context.cookies()} == {True}
-            await page.get_by_role("button", name=re.compile("Buy now for €")).click()
+            await page.get_by_role("button", name="Order with obligation to pay").click()
             await expect(page.get_by_role("heading", level=1)).to_contain_text("Your order", timeout=60_000)
             assert page.url.startswith(https_url)
     (order,) = wait_until(lambda: shop.rpc("order.list")["orders"], "the order")

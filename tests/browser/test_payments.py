@@ -89,7 +89,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await page.get_by_role("group", name="Payment to Bolts and More").get_by_label("Bank transfer").check()
     await page.get_by_role("group", name="Payment to Corner Shop").get_by_label("Card or wallet").check()
     await check_page(page, "payment-checkout")
-    await page.get_by_role("button", name=re.compile("Buy now for €")).click()
+    await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Payment", timeout=30_000)
     pay_url = page.url.partition("?")[0]
     await wait_for_guest_orders(mill, ["unpaid"] * 3)

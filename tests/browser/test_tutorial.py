@@ -138,7 +138,7 @@ async def buy(buyer: Person, site: str) -> None:
     await buyer.click("Check out")
     await buyer.fill({"Name": "Gil Guest", "Email": "gil@example.org", "Street": "Elm Street 3"})
     await buyer.fill({"Postal code": "10117", "City": "Berlin"})
-    await buyer.click(re.compile("Buy now for"))
+    await buyer.click("Order with obligation to pay")
 
 
 async def fulfill(seller: Person) -> None:

@@ -94,7 +94,7 @@ async def buy_plan_items(page: Page, room_url: str) -> None:
     await page.get_by_role("button", name="Add all to cart").click()
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Bea Baker")
-    await page.get_by_role("button", name="Buy now").click()
+    await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(2)
     await page.goto(room_url)
     await page.get_by_text("Link an order to the plan").click()

@@ -50,7 +50,7 @@ async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
         await page.get_by_role("button", name=f"Add to cart {title}").click()
     await page.goto(f"{url}/cart/checkout")
     await page.get_by_label("Name").fill("Gil Guest")
-    await page.get_by_role("button", name="Buy now").click()
+    await page.get_by_role("button", name="Order with obligation to pay").click()
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(len(titles))
 
 

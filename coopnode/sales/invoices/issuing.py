@@ -283,7 +283,7 @@ def _parse_or_omit(parse: Callable[[str], str], text: str) -> str:
 
 def _is_complete_address(party: DocumentParty) -> bool:
     try:
-        addresses.check_country_and_postcode(party.country, party.postcode)
+        addresses.parse_postcode(party.country, party.postcode)
     except InvalidInputError:
         return False
     return not addresses.list_missing_fields(parties.to_postal_address(replace(party, name="-")))

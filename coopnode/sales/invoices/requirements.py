@@ -108,7 +108,7 @@ def _iter_errors(invoice: Invoice) -> Iterator[Message]:
     ):
         yield Message("Tax-exempt items need a reason. Enter a tax exemption note in your invoice settings.")  # BR-E-10
     for party in filter(None, (invoice.seller, invoice.buyer, invoice.deliver_to)):
-        yield from _try(addresses.check_country_and_postcode, party.country, party.postcode)
+        yield from _try(addresses.parse_postcode, party.country, party.postcode)
         if party.vat_id:
             yield from _try(tax_ids.parse_vat_id, party.vat_id)
         if party.peppol:

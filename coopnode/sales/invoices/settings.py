@@ -71,7 +71,7 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
         bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
     )
-    addresses.check_country_and_postcode(settings.country, settings.postcode)
+    addresses.parse_postcode(settings.country, settings.postcode)
     if not 1 <= settings.retention_years <= MAX_RETENTION_YEARS:
         raise InvalidInputError("The retention period must be between 1 and {limit} years.", limit=MAX_RETENTION_YEARS)
     if settings.tax_free_eu_sales not in ("", "goods", "services"):

@@ -117,7 +117,9 @@ def _complete_address(address: PostalAddress | None, default_name: str) -> Posta
     """Return the address with a name, or None if it is empty. Raises InvalidInputError."""
     if address is None or address == PostalAddress():
         return None
-    addresses.check_country_and_postcode(address.country, address.postcode)
+    address = replace(address, postcode=addresses.parse_postcode(address.country, address.postcode))
+    if address.region:
+        addresses.check_region(address)
     return replace(address, name=address.name or default_name)
 
 
@@ -130,7 +132,7 @@ def _check_deliverable(customer: CustomerDetails, address: PostalAddress, *, is_
             "The shipping address is incomplete. Enter: {fields}.",
             fields=addresses.join_labels([addresses.FIELD_LABELS[name] for name in missing]),
         )
-    addresses.check_country_and_postcode(address.country, address.postcode)
+    addresses.parse_postcode(address.country, address.postcode)
     if not is_guest or sum(map(str.isdigit, customer.phone)) >= MIN_PHONE_DIGITS:
         return
     if not customer.email:

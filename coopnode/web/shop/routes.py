@@ -30,6 +30,7 @@ from coopnode.web.shop import (
     storefronts,
     trips,
 )
+from coopnode.web.shop import checkout as checkout_page
 from coopnode.web.shop import shopping as shopping_pages
 
 STATIC_FILES = {
@@ -41,6 +42,7 @@ STATIC_FILES = {
     "page.js": "text/javascript",
     "admin.js": "text/javascript",
     "cart.js": "text/javascript",
+    "checkout.js": "text/javascript",
     "list.js": "text/javascript",
     "passkeys.js": "text/javascript",
 }
@@ -55,6 +57,7 @@ def create_routes(
     yield from shopping_pages.create_routes(node, cache, shopping)
     yield from trips.create_routes(node, cache, shopping)
     yield from cart.create_routes(node, cache, checkout)
+    yield from checkout_page.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
     yield from order_history.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)

@@ -24,6 +24,7 @@ CUSTOMER = {
     "billing_street": "Birdcage Walk 77",
     "billing_postcode": "60606",
     "billing_city": "Featherstead",
+    "billing_country": "DE",
     "email": "canary@quill.example",
 }
 GOAL_FORM = {"problem": "Canaryproblem", "goal": "Canarygoal", "name": "Quillfeather"}

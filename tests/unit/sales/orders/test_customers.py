@@ -49,7 +49,7 @@ def check_out(shop: OrderEnvironment, customer: dict[str, Any], method: str = "p
     [
         (GUEST | {"shipping_address": {"street": "x", "city": "Tokyo, Japan"}}, "Enter: postal code, country"),
         (GUEST | {"shipping_address": TOKYO}, "not available for JP"),
-        (GUEST | {"shipping_address": BERLIN | {"postcode": "1011"}}, "expected 5 digits"),
+        (GUEST | {"shipping_address": BERLIN | {"postcode": "1011"}}, "not a postal code in Germany"),
         (GUEST | {"shipping_address": BERLIN | {"country": "ZZ"}}, "not a country code"),
         ({"name": "Ada", "shipping_address": BERLIN}, "email address or a phone number"),
         ({"name": "Ada", "phone": "-", "email": "none", "shipping_address": BERLIN}, "not a valid email address"),

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
@@ -119,49 +118,6 @@ async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
     assert (await shop.perform(rpc(ListOrders), side="buyer"))["orders"] == [], (
         "the order belongs to the guest, not the member"
     )
-
-
-async def test_duplicate_checkout_submission_orders_once(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
-    await guest.add_to_cart((members[MILL], "w1", 2))
-    form = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
-    first, again = await guest.post("/cart/checkout", form), await guest.post("/cart/checkout", form)
-    assert first.headers["Location"].partition("?")[0] == again.headers["Location"].partition("?")[0]
-    assert (await shop.perform(rpc(ListOrders)))["total"] == 1
-
-
-async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> None:
-    guest, members = GuestBrowser(shop), await member_ids(shop)
-    await guest.add_to_cart((members[MILL], "w1", 2))
-    form = hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
-    await shop.perform(
-        rpc(AddListing),
-        sku="w1",
-        listing={"title": "Wheat flour, 1 kg", "price_minor": 200, "currency": "EUR"},
-    )
-    response = await guest.post("/cart/checkout", form)
-    text = (await guest.page(response.headers["Location"])).text
-    assert "action needed" in text
-    assert "You originally agreed to €3.20" in text
-    assert "total €4.00" in text
-
-
-@pytest.mark.parametrize(
-    ("field", "expected"),
-    [
-        ("name", "Enter your name"),
-        ("shipping_street", "Enter: street address"),
-        ("phone", "Enter an email address or a phone"),
-    ],
-)
-async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, field: str, expected: str) -> None:
-    await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR")
-    guest, members = GuestBrowser(shop), await member_ids(shop)
-    await guest.add_to_cart((members[MILL], "w1", 2))
-    page = parse_page(await guest.check_out(**{field: " "}), 400)
-    assert expected in page.text
-    assert "6000" in [element.get("value") for element in input_elements(page)]
-    assert (await shop.perform(rpc(ListOrders)))["total"] == 0
 
 
 async def test_cross_origin_cart_and_checkout_posts_are_rejected(

@@ -30,6 +30,7 @@ from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.api.test_cart import checkout_body, post_json
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
@@ -205,13 +206,14 @@ async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
 
 async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    await guest.add_to_cart((members[MILL], "w500", 20))
-    form = hidden_fields(await guest.page("/cart/checkout"))
     await shop.perform(rpc(SetStock), sku="w500", quantity_milli=3_000)
     await shop.wait_for_index()
-    order_path = (await guest.post("/cart/checkout", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
+    body = checkout_body(members[MILL], "w500", 20)  # as if from a site whose copy of the stock is out of date
+    body["orders"][0]["max_total"] = {"minor": 1_800, "currency": "EUR"}
+    order_path = f"/order/{(await post_json(shop, 'checkout', body))['access_token']}"
     page = await guest.page(order_path)
     assert "Only 3 left" in page.text
+    assert "You originally agreed to €18.00" in page.text
     assert "Available from other sellers: Corner Shop" in page.text
     quote_form = hidden_fields(page) | {"action": "place_order"}
     shipping_options = [str(field["value"]) for field in input_elements(page) if field.get("name") == "shipping_method"]

@@ -1,0 +1,246 @@
+"""The checkout page: contact, address, delivery, payment and review in one form.
+
+Every submission is priced again. If the result differs from what the buyer saw, the page comes back with their entries
+and says what has changed. The form's access token makes a repeated submission harmless.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+from collections.abc import Iterator, Mapping, Sequence
+
+from aiohttp import web
+from msgspec.structs import replace
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message, get_locale
+from coopnode.common.regions import list_countries
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.rpc import parse_member_id
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.limits import MAX_NAME_BYTES
+from coopnode.sales import addresses
+from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart.models import ShoppingCart
+from coopnode.sales.discounts.pricing import MemberPrices
+from coopnode.sales.invoices import settings as invoice_settings
+from coopnode.sales.legal import texts as legal_texts
+from coopnode.sales.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
+from coopnode.sales.payments.stripe_account import RETURN_PATH
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.middleware import csrf
+from coopnode.web.middleware.rate_limit import get_client_key
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.templates import CART_PATH, render_page
+from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+from coopnode.web.services.locations import look_up_location
+from coopnode.web.shop import checkout_form
+from coopnode.web.shop.cart import (
+    CHECKOUT_PATH,
+    load_cart,
+    mark_no_store,
+    parse_shipping_methods,
+    prepare_payment,
+    save_cart,
+)
+from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
+from coopnode.web.shop.order_history import remember_checkout
+
+OFFLINE_AFTER_S = 86_400
+"""A seller whose catalog has not been confirmed for this long is announced as offline."""
+_ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
+
+
+@dataclasses.dataclass(slots=True)
+class _CheckoutState:
+    """One request's view of the checkout."""
+
+    request: web.Request
+    form: dict[str, str]
+    cart: ShoppingCart
+    """With the destination and delivery methods of the form."""
+    location: SearchLocation | None
+    is_member: bool
+    errors: FormErrors = dataclasses.field(default_factory=FormErrors)
+    changes: Sequence[Message] = ()
+
+
+class _CheckoutPage:
+    def __init__(self, node: NodeRuntime, cache: CatalogCache, service: CheckoutService) -> None:
+        self._node, self._cache, self._service = node, cache, service
+        self._auth = AdminAuth(node, cache)
+
+    async def show(self, request: web.Request) -> web.Response:
+        """Show the checkout form."""
+        is_member, context = await self._auth.is_allowed(request, Permission.PURCHASING_WRITE), self._node.context
+        form = await self._node.read(_get_defaults, context, load_cart(self._node, request), is_member)
+        form["access_token"] = cart_checkout.generate_access_token(context.env)
+        return await self._render(await self._load_state(request, form, is_member=is_member))
+
+    async def submit(self, request: web.Request) -> web.Response:
+        """Place the orders or, with `update`, only price the form's choices."""
+        node = self._node
+        csrf.check_origin(request, node.context.config.public_url)
+        form = {name: str(value).strip() for name, value in (await request.post()).items()}
+        # A form that was filled in for the business must not become a guest's order if the permission has gone.
+        is_member = csrf.CSRF_FIELD in form or await self._auth.is_allowed(request, Permission.PURCHASING_WRITE)
+        if is_member:
+            await self._auth.require_form(request, form.get(csrf.CSRF_FIELD, ""), Permission.PURCHASING_WRITE)
+        if not _ACCESS_TOKEN.fullmatch(form.get("access_token", "")):
+            raise InvalidInputError(checkout_form.INVALID_FORM)
+        state = await self._load_state(request, form, is_member=is_member)
+
+        def load_review(tx: Transaction) -> CheckoutReview | None:
+            # In the same snapshot, or the second click of a double click would find the first one's goods sold out.
+            if tx.orders.list_by_cart(cart_checkout.hash_access_token(form["access_token"])):
+                return None
+            prices = MemberPrices(tx, node.context) if is_member else None
+            return self._build_review(tx, CatalogReader(tx, node.context, self._cache, prices), state)
+
+        review = await node.read(load_review)
+        if review is None:
+            return await self._confirm(state)
+        is_update, methods = "update" in form, parse_shipping_methods(form)
+        state.changes = checkout_form.list_changes(review, form, methods, compare_totals=not is_update)
+        if is_update or state.changes:
+            return await self._render(state, 200 if is_update else 409)
+        try:
+            await self._place_orders(state, review)
+        except NodeError as error:
+            state.errors[""] = error.message
+            return await self._render(state, error.status)
+        return await self._render(state, 400) if state.errors else await self._confirm(state)
+
+    async def _load_state(self, request: web.Request, form: dict[str, str], *, is_member: bool) -> _CheckoutState:
+        cart, own_id = load_cart(self._node, request), self._node.context.member_id
+        if is_member:  # members cannot buy from themselves, so their own items stay in the cart
+            cart = cart.remove_items(item.key for item in cart.items if item.seller == own_id)
+        cart = dataclasses.replace(cart, shipping_methods={**cart.shipping_methods, **parse_shipping_methods(form)})
+        if (country := form.get("shipping_country", "")) in addresses.list_country_codes():
+            region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
+            cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
+        lookup = await look_up_location(self._node, self._cache, cart.near, get_client_key(request))
+        return _CheckoutState(request, form, cart, lookup.to_location(), is_member)
+
+    def _build_review(self, tx: Transaction, catalog: CatalogReader, state: _CheckoutState) -> CheckoutReview:
+        estimate = self._service.estimate_cart(tx, catalog, state.cart, state.location)
+        route = estimate.consolidated_delivery if state.cart.consolidate else None
+        members = [part.member for part in estimate.seller_carts] + ([route.member] if route else [])
+        partners = {member: _load_partner(tx, self._node.context, catalog, bytes.fromhex(member)) for member in members}
+        return CheckoutReview(estimate.seller_carts, route, estimate.totals, partners, state.cart.referrals)
+
+    async def _render(self, state: _CheckoutState, status: int = 200) -> web.Response:
+        if not state.cart.items:
+            return see_other(CART_PATH)
+        config = self._node.context.config
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "review": self._build_review(tx, catalog, state),
+                "form": state.form,
+                "errors": state.errors,
+                "changes": state.changes,
+                "countries": list_countries(addresses.list_country_codes()),
+                "get_address_rules": addresses.get_address_rules,
+                "is_member": state.is_member,
+                "retention_days": config.guest_retention_days,
+                "can_email": bool(config.smtp_server) and not state.is_member,
+            }
+
+        page = await render_page(self._node, self._cache, state.request, "shop/checkout.html", build, status=status)
+        return mark_no_store(page)
+
+    async def _place_orders(self, state: _CheckoutState, review: CheckoutReview) -> None:
+        """Order what the buyer has reviewed, unless the form has errors. Raises NodeError."""
+        form, request = state.form, state.request
+        customer = checkout_form.parse_customer(
+            form, state.errors, needs_address=review.needs_address, is_guest=not state.is_member
+        )
+        if state.errors:
+            return
+        orders = [
+            to_seller_order(replace(order, payment_method=form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES]))
+            for index, order in enumerate(review.build_orders())
+        ]
+        scheme = "https" if csrf.is_https(request, self._node.context.config.public_url) else "http"
+        details = build_destination(state.cart.country, state.location) | {
+            "language": get_locale(),
+            "return_url": f"{scheme}://{request.host}{RETURN_PATH}",  # where the browser has its cookies
+        }
+        seat = MEMBER_SEAT if state.is_member else GUEST_SEAT
+        await self._service.place_orders(request, form["access_token"], orders, customer, details, seat=seat)
+        if state.is_member:
+            await self._auth.record_action(request, "cart.place_orders")
+
+    async def _confirm(self, state: _CheckoutState) -> web.Response:
+        """Take the ordered items out of the cart, and redirect to the order page or the payment page."""
+        node, request, access_token = self._node, state.request, state.form["access_token"]
+        remaining = load_cart(node, request).remove_items(
+            (parse_member_id(order.member), item.sku)
+            for order in checkout_form.parse_orders(state.form)
+            for item in order.items
+        )
+        must_pay = await node.read(cart_checkout.is_payment_expected, node.context, access_token)
+        response = see_other(f"/order/{access_token}{'/pay' if must_pay else ''}", remaining=str(len(remaining.items)))
+        save_cart(node, request, remaining, response)
+        if not state.is_member:
+            remember_checkout(node, request, response, access_token)
+        await prepare_payment(node, request, response, access_token)
+        return response
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, service: CheckoutService) -> Iterator[web.RouteDef]:
+    """Return the checkout routes."""
+    page = _CheckoutPage(node, cache, service)
+    yield web.get(CHECKOUT_PATH, page.show)
+    yield web.post(CHECKOUT_PATH, page.submit)
+
+
+def _load_partner(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_id: bytes) -> ContractPartner:
+    member = catalog.get_member(member_id)
+    is_offline = member_id != context.member_id and (member["age_s"] or 0) > OFFLINE_AFTER_S
+    return ContractPartner(
+        member["name"],
+        ", ".join(member["profile"].get("address", "").splitlines()),
+        legal_texts.select_texts(legal_texts.load_texts(tx, context, member_id), get_locale()),
+        member["as_of_ms"] if is_offline else None,
+    )
+
+
+def _get_defaults(tx: Transaction, context: NodeContext, cart: ShoppingCart, is_member: bool) -> dict[str, str]:
+    """Return the form's initial values: the cart's destination, or else the country that all its sellers are in."""
+    if context.membership is None:
+        return {}
+    catalog = CatalogReader(tx, context)
+    countries = {catalog.get_member(item.seller)["profile"].get("country", "") for item in cart.items} - {""}
+    defaults = {
+        "shipping_city": "" if any(map(str.isdigit, cart.near)) else cart.near,
+        "shipping_region": cart.region.upper(),
+        "shipping_postcode": cart.postcode,
+        "shipping_country": cart.country or (countries.pop() if len(countries) == 1 else ""),
+    }
+    if defaults["shipping_country"] not in addresses.list_country_codes():
+        defaults["shipping_country"] = ""
+    return defaults | _get_member_details(tx, context, catalog) if is_member else defaults
+
+
+def _get_member_details(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> Mapping[str, str]:
+    """Return the business details of this node's member."""
+    business = invoice_settings.get_issuer(tx, context, invoice_settings.load_invoice_settings(tx))
+    details = {
+        "name": business.name or catalog.get_member_name(context.member_id),
+        "email": business.email,
+        "phone": business.phone,
+        "shipping_street": business.address,
+        "shipping_postcode": business.postcode,
+        "shipping_city": business.city,
+        "shipping_country": business.country,
+    }
+    return {name: value for name, value in details.items() if value}

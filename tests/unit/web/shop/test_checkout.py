@@ -1,0 +1,125 @@
+"""The checkout page without JavaScript: addresses, contract partners, and what changes while the buyer types."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from coopnode.inventory.rpc_schemas import AddListing, SetStock
+from coopnode.sales.legal.rpc_schemas import SetLegalText
+from coopnode.sales.orders.rpc_schemas import ListOrders
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from tests.support.rpc import rpc
+from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.unit.web.harness import RunningNode
+from tests.unit.web.shop.test_cart import MILL
+from tests.unit.web.shop.test_cart import shop as shop
+from tests.unit.web.shop.test_catalog import HtmlPage, parse_page
+
+PATH = "/cart/checkout"
+
+
+async def open_checkout(shop: RunningNode, *lines: tuple[str, int]) -> tuple[GuestBrowser, dict[str, str]]:
+    """Return a guest with the mill's products in their cart, and their completed form."""
+    guest, mill = GuestBrowser(shop), (await member_ids(shop))[MILL]
+    await guest.add_to_cart(*((mill, sku, quantity) for sku, quantity in lines))
+    return guest, hidden_fields(await guest.page(PATH)) | CUSTOMER
+
+
+async def expect_review(guest: GuestBrowser, form: dict[str, str], status: int = 409) -> HtmlPage:
+    """Submit the form, and check that it comes back with its entries and that nothing was ordered."""
+    page = parse_page(await guest.post(PATH, form), status)
+    assert {form["phone"], form["shipping_city"]} <= {field.get("value") for field in input_elements(page)}
+    assert hidden_fields(page)["access_token"] == form["access_token"]
+    assert (await guest.shop.perform(rpc(ListOrders)))["total"] == 0
+    return page
+
+
+async def list_totals(shop: RunningNode) -> list[int]:
+    return [order["total"]["minor"] for order in (await shop.perform(rpc(ListOrders)))["orders"]]
+
+
+async def test_changes_are_reviewed_before_anything_is_ordered(shop: RunningNode) -> None:
+    guest, form = await open_checkout(shop, ("w1", 2), ("w500", 20))
+
+    async def review(expected: str) -> None:
+        page = await expect_review(guest, form)
+        assert expected in page.text
+        form.update(hidden_fields(page))
+
+    await shop.perform(rpc(SetStock), sku="w500", quantity_milli=3_000)
+    await review("Only 3 of 'Wheat flour")
+    await shop.perform(rpc(SetStock), sku="w500", quantity_milli=0)
+    await review("is no longer available and will not be ordered")
+    flour = {"title": "Wheat flour, 1 kg", "currency": "EUR"}
+    await shop.perform(rpc(AddListing), sku="w1", listing=flour | {"price_minor": 200})
+    await review("Your total with The Mill is now €4.00 instead of €3.20")
+    await shop.perform(rpc(SetLegalText), kind="terms", language="en", text="No returns.")
+    await review("The Mill has changed their legal texts")
+    await guest.add_to_cart(((await member_ids(shop))[MILL], "w1", 1))
+    await review("Your cart has changed")
+
+    await shop.perform(rpc(AddListing), sku="w1", listing=flour | {"price_minor": 150})
+    assert (await guest.post(PATH, form)).status == 303, "a lower price needs no review"
+    assert await list_totals(shop) == [450]
+    assert [item.sku for item in guest.cart.items] == ["w500"]
+
+
+async def test_delivery_is_priced_for_the_chosen_method_and_country(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR", countries=["CH"])
+    guest, form = await open_checkout(shop, ("w1", 2))
+    mill = (await member_ids(shop))[MILL]
+    page = await expect_review(guest, form | {"shipping_method0": f"{mill}:pick-up", "update": "1"}, 200)
+    assert "Total Tax included. €3.20" in page.text
+
+    form |= hidden_fields(page) | {"shipping_method0": f"{mill}:Parcel"}
+    page = await expect_review(guest, form)
+    assert "now €8.10 instead of €3.20" in page.text
+    form |= hidden_fields(page)
+    abroad = await expect_review(guest, form | {"shipping_country": "AT"})
+    assert "no longer offers your delivery method" in abroad.text
+    assert (await guest.post(PATH, form)).status == 303
+    assert await list_totals(shop) == [810]
+
+
+async def test_errors_are_shown_at_their_fields(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR")
+    guest, form = await open_checkout(shop, ("w1", 2))
+    wrong = {"name": " ", "email": "gil@", "shipping_street": "", "shipping_postcode": "600", "vat_id": "DE1"}
+    page = await expect_review(guest, form | wrong, 400)
+    assert {field["name"] for _tag, field in page.tags if field.get("aria-invalid")} == set(wrong)
+    assert "'600' is not a postal code in Switzerland" in page.text
+    page = await expect_review(guest, form | {"shipping_country": "US", "shipping_postcode": "10001"}, 400)
+    assert "Choose your state or province" in page.text
+    assert "NY" in page.attribute_values("option", "value")
+    assert "Enter an email address or a phone" in (await expect_review(guest, form | {"phone": "1"}, 400)).text
+
+
+async def test_double_click_on_the_last_items_orders_once(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetStock), sku="w1", quantity_milli=2_000)
+    guest, form = await open_checkout(shop, ("w1", 2))
+    cart = guest.cart_cookie
+    responses = list(await asyncio.gather(guest.post(PATH, form), guest.post(PATH, form)))
+    responses.append(await guest.post(PATH, form))
+    guest.cart_cookie = cart  # a browser drops the response to the first click, with its cookies
+    responses.append(await guest.post(PATH, form))
+    assert {response.headers["Location"] for response in responses} == {f"/order/{form['access_token']}?remaining=0"}
+    assert (await list_totals(shop), guest.cart.items) == ([320], ())
+
+
+async def test_review_names_each_contract_partner(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetLegalText), kind="terms", language="de", text="AGB")
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2), (members["Corner Shop"], "tin", 6))
+    page = await guest.page(PATH)
+    for text in ("Sold by The Mill", "Sold by Corner Shop", "not published legal", "Order with obligation to pay"):
+        assert text in page.text
+    assert f"/members/{members[MILL]}/terms" in page.attribute_values("a", "href")
+
+
+@pytest.mark.parametrize("damage", [{"access_token": ""}, {"orders": "[{"}])
+async def test_damaged_form_orders_nothing(shop: RunningNode, damage: dict[str, str]) -> None:
+    guest, form = await open_checkout(shop, ("w1", 2))
+    assert (await guest.post(PATH, form | damage)).status == 400
+    assert await list_totals(shop) == []
