@@ -36,7 +36,7 @@ class BudgetRelaxation:
         """Reset the allocation so that it buys from exactly these sellers."""
         self.allocation.restore(self._empty)
         for seller in sellers:
-            self.allocation.toggle_seller(seller)
+            self.allocation.toggle_sellers(seller)
 
 
 def find_budget_relaxations(

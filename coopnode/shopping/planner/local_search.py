@@ -1,8 +1,8 @@
 """Ruin-and-recreate local search for a shopping plan, with simulated annealing.
 
 Each iteration removes a few sellers from the plan, greedily adds those that save more than their travel or delivery
-cost, and improves the tour. Annealing restarts in rounds of doubling length, so the search need not know in advance how
-long it may run.
+cost, and improves the tour. On long tours, most iterations rebuild a region instead (`region_rebuild`).
+Annealing restarts in rounds of doubling length, so the search need not know in advance how long it may run.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from coopnode.shopping.planner.budget_relaxation import BudgetRelaxation, find_b
 from coopnode.shopping.planner.item_sourcing import DemandSourcing, compute_shortfalls
 from coopnode.shopping.planner.missing_item_penalties import compute_search_penalties
 from coopnode.shopping.planner.objective_weights import PlanningObjective
+from coopnode.shopping.planner.region_rebuild import draw_region_size, rebuild_region
 from coopnode.shopping.planner.route import FIRST_SELLER_NODE, ImprovementEffort, PurchaserTour, TourSnapshot
 from coopnode.shopping.planner.seller_assignment import AllocationSnapshot as HeldCart
 from coopnode.shopping.planner.shipping_costs import AllocationCost, estimate_best_fee, find_cheapest_shipping
@@ -24,8 +25,10 @@ from coopnode.shopping.planner.shipping_costs import AllocationCost, estimate_be
 FIRST_ROUND_ITERATIONS = 250
 START_TEMPERATURE, END_TEMPERATURE = 0.3, 0.001
 """Temperatures at the start and end of a round, as a fraction of the best cost."""
-SHORT_TOUR_STOPS, MIN_START_TEMPERATURE = 10, 0.005
-"""One stop matters less in a longer tour, so longer tours start cooler, down to this minimum."""
+SHORT_TOUR_STOPS = 10
+"""One stop matters less in a longer tour, so longer tours start cooler and are mostly changed by region."""
+MIN_COOLING_RATIO = 10
+"""A round ends at least this many times cooler than it starts."""
 MAX_RUIN_SIZE = 12
 """Maximum number of sellers removed from the plan per iteration. Small numbers are more likely."""
 RELAXATION_PERIOD = 40
@@ -110,7 +113,7 @@ class _LocalSearch:
         best_snapshot = snapshot
         iterations, round_length = 0, FIRST_ROUND_ITERATIONS
         while True:
-            start_temperature = _get_start_temperature(len(best.stops))
+            stop_count = len(best.stops)
             for step in range(round_length):
                 if not should_continue(iterations):
                     return best
@@ -118,27 +121,23 @@ class _LocalSearch:
                 if len(self._relaxations) > 1 and not iterations % RELAXATION_PERIOD:
                     self._switch_relaxation(iterations // RELAXATION_PERIOD)
                     snapshot = self._snapshot()
-                temperature = (
-                    (best.cost - self._fixed_cost)
-                    * start_temperature
-                    * (END_TEMPERATURE / start_temperature) ** (step / round_length)
-                )
+                temperature = (best.cost - self._fixed_cost) * _get_temperature(stop_count, step / round_length)
                 # Draw the acceptance threshold first, so that hopeless candidates need no full evaluation.
                 threshold = current_cost - int(temperature * log(1 - self._rng.random()))
-                self._ruin()
+                is_regional = self._should_rebuild_region()
+                if not is_regional:
+                    self._ruin()
+                elif not self._rebuild_region(threshold - current_cost):
+                    continue
                 evaluation = self._recreate(threshold)
-                cost = None if evaluation is None else evaluation.cost + self._route.cost
-                if cost is not None and cost <= threshold:
-                    if cost < best.cost * PROMISING_RATIO:
-                        before = self._route.cost
-                        self._route.improve(self._rng, ImprovementEffort.MEDIUM)
-                        cost += self._route.cost - before
-                        solution = self._keep_better(evaluation, best)
-                        if solution is not best:
-                            best, best_snapshot = solution, self._snapshot()
-                    current_cost, snapshot = cost, self._snapshot()
-                else:
+                if evaluation is None or evaluation.cost + self._route.cost > threshold:
                     self._restore(snapshot)
+                    continue
+                if not is_regional and evaluation.cost + self._route.cost < best.cost * PROMISING_RATIO:
+                    self._route.improve(self._rng, ImprovementEffort.MEDIUM)
+                current_cost, snapshot = evaluation.cost + self._route.cost, self._snapshot()
+                if current_cost < best.cost and (solution := self._keep_better(evaluation, best)) is not best:
+                    best, best_snapshot = solution, snapshot
             round_length *= 2
             # Restart from the best solution, after improving its tour with high effort.
             self._restore(best_snapshot)
@@ -186,7 +185,7 @@ class _LocalSearch:
         while len(self._route.stops) > FIRST_SELLER_NODE:
             self._remove_stop(1)
         for seller in self._shippers:
-            self._toggle_seller(seller)
+            self._toggle_sellers(seller)
         self._shippers.clear()
         self._use_relaxation(relaxation)
         while self._open_best_seller(set()):
@@ -210,6 +209,42 @@ class _LocalSearch:
 
     # One iteration
 
+    def _should_rebuild_region(self) -> bool:
+        stop_count = len(self._route.stops) - FIRST_SELLER_NODE
+        return (
+            stop_count > SHORT_TOUR_STOPS
+            and self._route.is_freely_ordered
+            and self._rng.random() > (SHORT_TOUR_STOPS / stop_count) ** 2
+        )
+
+    def _rebuild_region(self, allowance: int) -> bool:
+        """Rebuild the tour around a random shop, unless that is estimated to add more than *allowance* to the cost.
+
+        Return whether the plan changed.
+        """
+        route, savings, sellers = self._route, self._allocation.savings, self._objective.sellers
+        center = FIRST_SELLER_NODE + self._rng.randrange(len(sellers))
+        prizes = {
+            node: savings[seller] - route.stop_costs[node]
+            for node in (center, *route.neighbors[center][: draw_region_size(self._rng)])
+            if (seller := node - FIRST_SELLER_NODE) >= 0
+            and sellers[seller].place is not None
+            and seller not in self._shippers
+        }
+        if not prizes:
+            return False
+        stops = rebuild_region(route.stops, prizes, route.leg_costs, route.neighbors, self._rng)
+        if stops == route.stops or len(stops) - FIRST_SELLER_NODE > route.max_stops:
+            return False
+        toggled = [node - FIRST_SELLER_NODE for node in set(stops).symmetric_difference(route.stops)]
+        cost = route.compute_cost(stops)
+        lost_savings = sum(savings[seller] if self._open[seller] else -savings[seller] for seller in toggled)
+        if cost - route.cost + lost_savings > allowance:
+            return False
+        route.replace_stops(stops, cost)
+        self._toggle_sellers(*toggled)
+        return True
+
     def _ruin(self) -> None:
         stops, shippers, uniform = self._route.stops, self._shippers, self._rng.random
         open_count = len(stops) - FIRST_SELLER_NODE + len(shippers)
@@ -218,13 +253,12 @@ class _LocalSearch:
         count = 1 + int(uniform() ** 2 * min(MAX_RUIN_SIZE, open_count))
         if len(stops) - FIRST_SELLER_NODE >= count and uniform() < 0.5:
             index = 1 + int(uniform() * (len(stops) - FIRST_SELLER_NODE - count + 1))
-            for _ in range(count):
-                self._remove_stop(index)
+            self._toggle_sellers(*(self._route.remove(index) - FIRST_SELLER_NODE for _ in range(count)))
             return
         for _ in range(count):
             pick = int(uniform() * (len(stops) - FIRST_SELLER_NODE + len(shippers)))
             if pick < len(shippers):
-                self._toggle_seller(shippers.pop(pick))
+                self._toggle_sellers(shippers.pop(pick))
             else:
                 self._remove_stop(pick - len(shippers) + 1)
 
@@ -250,7 +284,7 @@ class _LocalSearch:
                 continue
             rejected.add(evaluation.below_minimum)
             self._shippers.remove(evaluation.below_minimum)
-            self._toggle_seller(evaluation.below_minimum)
+            self._toggle_sellers(evaluation.below_minimum)
 
     def _open_best_seller(self, rejected: set[int]) -> bool:
         """Add the seller with the largest net saving to the plan, and return whether there was one."""
@@ -281,7 +315,7 @@ class _LocalSearch:
             route.insert(seller + FIRST_SELLER_NODE, before)
         else:
             self._shippers.append(seller)
-        self._toggle_seller(seller)
+        self._toggle_sellers(seller)
         return True
 
     def _estimate_fee(self, seller: int) -> int:
@@ -304,14 +338,15 @@ class _LocalSearch:
                 index += 1
         for seller in [seller for seller in self._shippers if not savings[seller]]:
             self._shippers.remove(seller)
-            self._toggle_seller(seller)
+            self._toggle_sellers(seller)
 
     def _remove_stop(self, index: int) -> None:
-        self._toggle_seller(self._route.remove(index) - FIRST_SELLER_NODE)
+        self._toggle_sellers(self._route.remove(index) - FIRST_SELLER_NODE)
 
-    def _toggle_seller(self, seller: int) -> None:
-        self._open[seller] = not self._open[seller]
-        self._allocation.toggle_seller(seller)
+    def _toggle_sellers(self, *sellers: int) -> None:
+        for seller in sellers:
+            self._open[seller] = not self._open[seller]
+        self._allocation.toggle_sellers(*sellers)
 
     def _snapshot(self) -> _SearchSnapshot:
         return _SearchSnapshot(
@@ -325,9 +360,8 @@ class _LocalSearch:
         self._shippers, self._open = snapshot.shippers[:], snapshot.is_open[:]
 
 
-def _get_start_temperature(stops: int) -> float:
-    return (
-        START_TEMPERATURE
-        if stops <= SHORT_TOUR_STOPS
-        else max(START_TEMPERATURE * (SHORT_TOUR_STOPS / stops) ** 2, MIN_START_TEMPERATURE)
-    )
+def _get_temperature(stop_count: int, progress: float) -> float:
+    """Return the temperature as a fraction of the best cost. *progress* runs from 0 to 1 within a round."""
+    start = START_TEMPERATURE * (SHORT_TOUR_STOPS / max(stop_count, SHORT_TOUR_STOPS)) ** 2
+    end = min(END_TEMPERATURE, start / MIN_COOLING_RATIO)
+    return float(start * (end / start) ** progress)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum
+from functools import cached_property
 from itertools import pairwise
 from random import Random
 from typing import NamedTuple
@@ -121,9 +122,18 @@ class PurchaserTour:
         """Legs created since the cache was cleared, in order."""
         self._dirty: list[int] = []
         """Stops whose neighbors have changed since the last improvement pass."""
-        self._neighbors: list[list[int]] = []
         self._improved_sets: set[frozenset[int]] = set()
         """Sets of stops that have already been improved thoroughly."""
+
+    @cached_property
+    def neighbors(self) -> list[list[int]]:
+        """For each node, all other nodes, nearest first."""
+        return build_neighbor_lists(self.leg_costs)
+
+    @property
+    def is_freely_ordered(self) -> bool:
+        """Whether every order of the stops is feasible and costs the same in both directions."""
+        return not (self.is_constrained or self._is_asymmetric)
 
     def is_reachable(self, a: int, b: int) -> bool:
         """Return whether there is a route from *a* to *b*."""
@@ -160,7 +170,8 @@ class PurchaserTour:
     def compute_cost(self, stops: Sequence[int]) -> int:
         """Return how much more visiting *stops* costs than going directly from the trip's start to its end."""
         legs = sum(self.leg_costs[a][b] for a, b in pairwise(stops)) - self.leg_costs[START][END]
-        return legs + sum(self.stop_costs[node] for node in stops) + (self._compute_wait_cost(stops) or 0)
+        wait_cost = self._compute_wait_cost(stops) if self.is_constrained else 0
+        return legs + sum(self.stop_costs[node] for node in stops) + (wait_cost or 0)
 
     def compute_detour_m(self, stops: Sequence[int]) -> int:
         """Return the extra meters of *stops* compared with going directly from start to end."""
@@ -216,6 +227,11 @@ class PurchaserTour:
         if stops != self.stops:
             self._clear_insertion_cache()
         self.stops = stops
+
+    def replace_stops(self, stops: list[int], cost: int) -> None:
+        """Switch a freely ordered tour to *stops*, whose *cost* is that from `compute_cost`."""
+        self._set_stops(stops)
+        self.cost = cost
 
     def _clear_insertion_cache(self) -> None:
         self._insertions, self._successors, self._new_legs = {}, {}, []
@@ -303,17 +319,16 @@ class PurchaserTour:
             if stop_set in self._improved_sets:
                 return
             self._improved_sets.add(stop_set)
-        if self.is_constrained or self._is_asymmetric:
+        if not self.is_freely_ordered:
             self._run_two_opt()
             if effort is not ImprovementEffort.LOW:
                 self._run_or_opt()
             return
-        self._neighbors = self._neighbors or build_neighbor_lists(self.leg_costs)
         tries = round(effort.value * len(self.stops))
         in_tour = set(self.stops)
         dirty = [node for node in self._dirty if node in in_tour]
         self._dirty.clear()
-        stops, saved = improve_tour(self.stops, self.leg_costs, self._neighbors, dirty, rng, tries)
+        stops, saved = improve_tour(self.stops, self.leg_costs, self.neighbors, dirty, rng, tries)
         self._set_stops(stops)
         self.cost -= saved
 

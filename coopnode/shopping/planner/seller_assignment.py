@@ -51,13 +51,18 @@ class PurchaseAllocation:
             for seller, sold in sourcing.sales:
                 self.sales[seller] += sold
 
-    def toggle_seller(self, seller: int) -> None:
-        """Add *seller* to the sellers that the plan uses, or remove it if it is among them."""
+    def toggle_sellers(self, *sellers: int) -> None:
+        """Add each of *sellers* to the sellers that the plan uses, or remove it if it is among them."""
         bits, sourcings, savings, solvers, cost = self._bits, self.sourcings, self.savings, self.solvers, self.cost
-        for demand, bit in self._demand_bits[seller]:
-            bits[demand] ^= bit
-            old = sourcings[demand]
-            if bit > old.highest_bit or (new := solvers[demand].solve(bits[demand])) is old:
+        affected = set()
+        for seller in sellers:
+            for demand, bit in self._demand_bits[seller]:
+                bits[demand] ^= bit
+                if bit <= sourcings[demand].highest_bit:
+                    affected.add(demand)
+        for demand in affected:
+            old, new = sourcings[demand], solvers[demand].solve(bits[demand])
+            if new is old:
                 continue
             sourcings[demand] = new
             cost += new.cost - old.cost
