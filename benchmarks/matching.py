@@ -1,4 +1,4 @@
-"""Measure how often the top match for a shopping-list line is the intended product.
+"""Measure how often the top match for a shopping list line is the intended product.
 
 The lines are the judged queries, except prefix queries, plus products that no shop sells, which should match nothing.
 """
@@ -6,19 +6,21 @@ The lines are the judged queries, except prefix queries, plus products that no s
 from __future__ import annotations
 
 import tempfile
-import time
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
-from benchmarks.datasets.products import JudgedProduct, load_products
+from benchmarks.datasets.products import load_products
 from benchmarks.datasets.queries import RELEVANT, load_queries
 from benchmarks.results import BenchmarkResult
 from coopnode.catalog.models import SearchQuery
-from coopnode.catalog.search.index import SearchIndex
-from coopnode.catalog.search.ranking_context import RankingContext
-from coopnode.protocol.encoding import encode
-from coopnode.shopping.match_scoring import MatchCandidate, MatchScore, score_hits
-from coopnode.shopping.matching import retrieve_candidates
+from coopnode.shopping import recipe_lines
+from coopnode.shopping.match_scoring import MatchScore
+from coopnode.shopping.parser.models import ShoppingListLine
+from tests.unit.shopping.builders import PRICED, ShoppingScenario, open_scenario
+from tests.unit.web.harness import LocalCoop, listing_record
 
 UNAVAILABLE_PRODUCTS = (
     *("passport photo", "printer toner", "concrete mixer", "guitar strings", "hdmi cable", "usb stick", "sim card"),
@@ -39,66 +41,69 @@ UNAVAILABLE_PRODUCTS = (
 )
 """Products that are not in the judged catalog."""
 _HIGH_CONFIDENCE = 90
-NO_MATCH = -1
+_BATCH_SIZE = 1_000
+
+
+@dataclass(frozen=True, slots=True)
+class LabeledMatch:
+    """The top match for a line, and whether it is the intended product."""
+
+    score: MatchScore
+    is_correct: bool
 
 
 def benchmark_matching() -> Iterator[BenchmarkResult]:
     """Measure the share of correct top matches and the reliability of the confidence score."""
-    all_products = load_products()
-    judged = [query for query in load_queries(all_products) if query.kind != "prefix"]
-    with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
-        index, numbers = _build_index(all_products, Path(directory))
-        started = time.process_time()
-        results = [(query, *_find_top_match(index, numbers, all_products, query.text)) for query in judged]
-        cpu_ms_per_line = (time.process_time() - started) / len(judged) * 1_000
-        absent = [_find_top_match(index, numbers, all_products, text) for text in UNAVAILABLE_PRODUCTS]
-    params = {"lines": len(judged), "products": len(all_products)}
-    outcomes = [(score, query.grades.get(number) == RELEVANT) for query, number, score, _ in results]
-    yield _percentage_result("top match is correct", [is_correct for _, is_correct in outcomes], params)
-    search_only = [query.grades.get(first) == RELEVANT for query, _, _, first in results]
-    yield _percentage_result("  by search ranking alone", search_only, {})
-    confident = [
-        is_correct for score, is_correct in outcomes if score is not None and score.confidence >= _HIGH_CONFIDENCE
-    ]
-    yield _percentage_result(
-        f"  with confidence of at least {_HIGH_CONFIDENCE} %", confident, {"lines": len(confident)}
-    )
-    rejected = [score is None or not score.is_confident for _, score, _ in absent]
-    yield _percentage_result("unavailable products have no match", rejected, {"lines": len(UNAVAILABLE_PRODUCTS)})
-    yield BenchmarkResult("CPU time", cpu_ms_per_line, "ms/line", None, "", {})
+    matches, line_count, false_matches = label_judged_queries()
+    correct = sum(match.is_correct for match in matches)
+    yield _percentage_result("top match is correct", correct, line_count)
+    confident = [match.is_correct for match in matches if match.score.confidence >= _HIGH_CONFIDENCE]
+    yield _percentage_result(f"  with confidence of at least {_HIGH_CONFIDENCE} %", sum(confident), len(confident))
+    absent = len(UNAVAILABLE_PRODUCTS)
+    yield _percentage_result("unavailable products have no match", absent - false_matches, absent)
 
 
-def _percentage_result(name: str, outcomes: Sequence[bool], params: dict[str, int]) -> BenchmarkResult:
-    return BenchmarkResult(name, 100 * sum(outcomes) / len(outcomes), "%", None, "", params)
+def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
+    """Return the top matches, the number of judged lines, and how many unavailable products are matched."""
+    products = load_products()
+    judged = [query for query in load_queries(products) if query.kind != "prefix"]
+    matches, false_matches = [], 0
+    with open_shop([product.listing for product in products]) as shop:
+        for text, grades in [
+            *((query.text, query.grades) for query in judged),
+            *dict.fromkeys(UNAVAILABLE_PRODUCTS).items(),
+        ]:
+            if top := find_top_score(shop, ShoppingListLine(text, text)):
+                matches.append(LabeledMatch(top[1], grades is not None and grades.get(top[0]) == RELEVANT))
+                false_matches += grades is None and top[1].is_plausible
+    return matches, len(judged), false_matches
 
 
-def _build_index(
-    all_products: Sequence[JudgedProduct], directory: Path
-) -> tuple[SearchIndex, dict[tuple[bytes, str], int]]:
-    """Index the products in batches of 1,000 per seller, because some SKUs are not unique."""
-    index = SearchIndex(directory)
-    numbers: dict[tuple[bytes, str], int] = {}
-    for start in range(0, len(all_products), 1_000):
-        seller, batch = (start // 1_000).to_bytes(20), all_products[start : start + 1_000]
-        index.add_listings(seller, [(product.sku.encode(), encode(product.listing)) for product in batch], is_new=True)
-        numbers |= {(seller, product.sku): start + offset for offset, product in enumerate(batch)}
-    index.commit(1)
-    return index, numbers
+@contextmanager
+def open_shop(listings: Sequence[dict[str, Any]]) -> Iterator[ShoppingScenario]:
+    """Open a co-op with one shop that sells *listings*. Their SKUs are their indexes."""
+
+    def create_coop(path: Path) -> LocalCoop:
+        coop = LocalCoop(path)
+        (shop,) = coop.create("Grocery")
+        records = [listing_record(str(index), **(PRICED | listing)) for index, listing in enumerate(listings)]
+        for start in range(0, len(records), _BATCH_SIZE):
+            shop.publish_records(records[start : start + _BATCH_SIZE])
+        return coop
+
+    with (
+        tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory,
+        open_scenario(Path(directory), create_coop) as scenario,
+    ):
+        yield scenario
 
 
-def _find_top_match(
-    index: SearchIndex, numbers: dict[tuple[bytes, str], int], all_products: Sequence[JudgedProduct], text: str
-) -> tuple[int, MatchScore | None, int]:
-    """Return the top product, its match score, and the top product by search ranking alone."""
-    matches = retrieve_candidates(
-        lambda query: index.search_products(query, RankingContext()), SearchQuery(f"{text} ", facets=False)
-    )
-    product_numbers = [numbers[candidate.offer.member_id, candidate.offer.sku] for candidate in matches]
-    hits = [
-        MatchCandidate(all_products[number].listing, candidate.offer.score)
-        for number, candidate in zip(product_numbers, matches, strict=True)
-    ]
-    scores = score_hits(text, hits)
-    return (
-        (product_numbers[scores[0].hit_index], scores[0], product_numbers[0]) if scores else (NO_MATCH, None, NO_MATCH)
-    )
+def find_top_score(shop: ShoppingScenario, line: ShoppingListLine) -> tuple[int, MatchScore] | None:
+    """Return the index and score of the listing that matches a line best, or None if search finds nothing."""
+    readings = recipe_lines.list_readings(recipe_lines.to_product_line(line))
+    candidates = shop.read(lambda tx, catalog: shop.matcher.find_candidates(tx, catalog, readings, SearchQuery()))
+    return (int(candidates[0].listing["sku"]), candidates[0].score) if candidates else None
+
+
+def _percentage_result(name: str, count: int, total: int) -> BenchmarkResult:
+    return BenchmarkResult(name, 100 * count / max(total, 1), "%", None, "", {"lines": total})

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from coopnode.common import i18n
 from coopnode.common.units import BaseUnit
-from coopnode.shopping.match_models import MatchedProduct, MatchReason, SellerOffer
+from coopnode.shopping.match_models import EXCLUSION_SIGN, MatchedProduct, MatchReason, SellerOffer
 from coopnode.shopping.optimality import OptimalityReport, OptimalityStatus
 from coopnode.shopping.pack_counts import RequiredAmount
 from coopnode.shopping.planner.plan import ShortfallReason
@@ -28,7 +28,11 @@ _BP_PER_PERCENT = 100
 
 def describe_reasons(product: MatchedProduct) -> list[str]:
     """Return one sentence per `MatchReason` of a product, explaining why it does or does not fit the list line."""
-    words, names = (", ".join(f"“{word}”" for word in terms) for terms in (product.missing_words, product.synonyms))
+    missing = [
+        _("without {word}", word=word[1:]) if word.startswith(EXCLUSION_SIGN) else word
+        for word in product.missing_words
+    ]
+    words, names = (", ".join(f"“{word}”" for word in terms) for terms in (missing, product.synonyms))
     labels = {
         MatchReason.CHOSEN: _("You chose this product."),
         MatchReason.CODE: _("Matches the product code you entered."),
@@ -41,6 +45,8 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
         MatchReason.SOLD_OUT: _("Sold out."),
         MatchReason.PACK_TOO_LARGE: _("The smallest pack is much larger than you need."),
         MatchReason.SIZE_UNKNOWN: _("Pack size not specified."),
+        MatchReason.SIZE_ESTIMATED: _("Sold in a different unit, so the quantity is an estimate."),
+        MatchReason.OTHER_PACK_SIZE: _("This is not the size you asked for."),
         MatchReason.EXCLUDED: _("You excluded this product."),
     }
     return [labels[reason] for reason in product.reasons]

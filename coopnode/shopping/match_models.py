@@ -12,6 +12,9 @@ from coopnode.common.schemas import Json
 from coopnode.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.shopping.parser.models import ShoppingListLine
 
+EXCLUSION_SIGN = "-"
+"""Precedes a missing word that the line excludes, as in a search query."""
+
 
 @dataclass(frozen=True, slots=True)
 class LinePreference:
@@ -29,9 +32,9 @@ class MatchReason(StrEnum):
     CODE = "code"
     """The product code matches."""
     GOOD_MATCH = "good_match"
-    """All words match, and the product is in the category that most search hits share."""
+    """All words match."""
     UNCERTAIN = "uncertain"
-    """All words match, but confidence is low."""
+    """All words match, but the title may name another product."""
     SYNONYM = "synonym"
     """It matches through a synonym."""
     ATTRIBUTE_UNSTATED = "attribute_unstated"
@@ -44,6 +47,10 @@ class MatchReason(StrEnum):
     PACK_TOO_LARGE = "pack_too_large"
     """The smallest purchase far exceeds the requested amount."""
     SIZE_UNKNOWN = "size_unknown"
+    SIZE_ESTIMATED = "size_estimated"
+    """The number of packs rests on a typical density or piece weight."""
+    OTHER_PACK_SIZE = "other_pack_size"
+    """The line asks for another pack size or length."""
     EXCLUDED = "excluded"
     """The buyer has excluded it."""
 
@@ -79,7 +86,7 @@ class MatchedProduct:
     """In percent."""
     reasons: tuple[MatchReason, ...]
     missing_words: tuple[str, ...] = ()
-    """Words of the line with no similar word in the product."""
+    """Words of the line that the product does not state. A minus sign marks one that the line excludes."""
     synonyms: tuple[str, ...] = ()
     """Synonyms that the product uses for words of the line."""
     is_acceptable: bool = False

@@ -1,251 +1,142 @@
-"""Re-ranking and confidence scoring of search hits for a shopping list line.
+"""Ranking of candidate listings for a shopping list line, and the confidence of each match.
 
-The most common category among the hits is preferred: if most hits for "apples" are in "fresh fruit", apple juice ranks
-lower although its title matches too. This module does no I/O.
+Search only retrieves the candidates; its scores are not used. This module does no I/O.
 """
 
 from __future__ import annotations
 
 import math
-import re
-from collections import defaultdict
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from rapidfuzz import fuzz
+from coopnode.catalog.search import tokenizer
+from coopnode.shopping.listing_comparison import ListingComparison, compare_listing
 
-from coopnode.catalog.search import ranking, tokenizer
-from coopnode.catalog.search.synonyms import STOP_WORDS, ConceptPhrase, load_thesaurus
-from coopnode.shopping import thesaurus_lookup
-from coopnode.shopping.thesaurus_lookup import LineConcepts, ListingConcepts
-
-CATEGORY_WEIGHT, TITLE_WEIGHT = 1.0, 0.05
-"""Weights of category share and title similarity relative to the search score, tuned on labeled test queries."""
-CATEGORY_SAMPLE_SIZE = 30
-"""Number of top hits used to infer the intended category."""
-MIN_WORD_SIMILARITY = 0.75
-"""Words that are less similar count as different."""
-_AFFIX_SIMILARITY, _SUBSTRING_SIMILARITY = 0.95, 0.9
-"""Similarity of a prefix or suffix match, and of a match within the concatenated title."""
-MIN_CONFIDENCE = 40
-"""In percent. Below this, a product is at best a substitute."""
-SYNONYM_CONFIDENCE = 95
-"""Confidence in percent that a synonym means the same product."""
-_MIN_FUZZY_CHARS = 4
-"""Shorter words must match exactly."""
-_OPTIONAL_WORDS = STOP_WORDS | {"mm", "cm"}
-"""Words that a listing may omit: "50 mm" can match a plain 50."""
-_DIMENSIONS = re.compile(r"[a-z]{0,2}\d+(?:[.,]\d+)?(?: x \d+(?:[.,]\d+)?)+")
-"""Dimensions in normalized text, matched as a whole: "m8 x 40", "3 x 1.5"."""
-_SATURATION_SCORE = 10_000
-_INTERCEPT, _CATEGORY_COEFFICIENT, _TITLE_COEFFICIENT, _SCORE_COEFFICIENT, _WORD_COEFFICIENT = -12.5, 2.3, 4.9, 3.6, 7.7
-"""Confidence model: a logistic regression over labeled test queries and 60 queries for unavailable products."""
-
-
-@dataclass(frozen=True, slots=True)
-class MatchCandidate:
-    """A product found by search, represented by one listing."""
-
-    listing: Mapping[str, Any]
-    search_score: int
-    """The search engine's relevance score, computed with the weights that the members voted on."""
+CONFIDENCE_WEIGHTS = {
+    "intercept": 3.0,
+    "conflict": -5.0,
+    "missing_words": -2.0,
+    "neutral_words": 0.0,
+    "extra_nouns": -1.0,
+    "extra_words": -1.0,
+    "uncertain_head": -1.0,
+    "reordered": 0.0,
+    "typo": -1.0,
+    "synonym": -0.5,
+    "later_reading": 0.0,
+    "category_support": 1.0,
+}
+"""A logistic regression over `MatchScore.features`, fitted by `python -m benchmarks.recipe_matching --fit`."""
+_SIGNIFICANT_CRITERIA = 6
+"""The leading part of `MatchScore.tier` that tells different products apart."""
+_MAX_ESTIMATED_CONFIDENCE = 99
+"""Only a product code gives certainty."""
 
 
 @dataclass(frozen=True, slots=True)
 class MatchScore:
-    """How well a search hit matches a shopping list line."""
+    """How well a listing matches a shopping list line."""
 
-    hit_index: int
-    """Index into the input hits."""
-    score: float
-    """Comparable only within one line."""
-    confidence: int
-    """Estimated probability, in percent, that this is what the buyer means."""
-    by_code: bool
-    """Whether the product code matches exactly."""
-    missing_words: tuple[str, ...]
-    """Words of the line with no similar word in the listing."""
-    synonyms: tuple[str, ...] = ()
-    """Synonyms that the listing uses for words of the line."""
-    is_same_concept: bool = False
-    """Whether the title's main noun is known to be the requested kind of product."""
-    is_other_concept: bool = False
-    """Whether the listing is known to be another kind of product, such as a bread knife for "bread"."""
-    is_attribute_unstated: bool = False
-    """Whether the only missing words are attributes that the listing does not contradict."""
+    comparison: ListingComparison
+    reading: int
+    """Index of the reading of the line that fits best."""
+    by_code: bool = False
+    """Whether the line is the listing's GTIN, SKU or manufacturer part number."""
+    category_support: float = 0.0
+    """The share of the other plausible candidates that are in the listing's category."""
 
     @property
-    def is_confident(self) -> bool:
-        """Whether the search hit can be treated as the intended product rather than a substitute."""
-        return self.by_code or not (self.missing_words or self.is_other_concept or self.confidence < MIN_CONFIDENCE)
+    def is_plausible(self) -> bool:
+        """Whether the listing can be what the line asks for. Otherwise it is at best a substitute."""
+        return self.by_code or not self.comparison.has_conflict
 
+    @property
+    def is_complete(self) -> bool:
+        """Whether the listing has all words of the line's most literal reading and is not doubtful."""
+        comparison = self.comparison
+        is_doubtful = comparison.has_conflict or comparison.is_head_uncertain or comparison.extra_nouns
+        return self.by_code or not (is_doubtful or comparison.missing_words or self.reading)
 
-def score_hits(text: str, hits: Sequence[MatchCandidate]) -> list[MatchScore]:
-    """Score the search hits for a shopping list line, and sort them best first."""
-    query, sizes = LineConcepts.from_text(text), _extract_dimensions(text)
-    if not any(map(str.isdigit, text)):
-        # A coffee machine with the SKU "coffee" should not count as a code match.
-        hits = [replace(hit, search_score=hit.search_score % ranking.CODE_MATCH_SCORE) for hit in hits]
-    top = max((hit.search_score for hit in hits), default=0) or 1
-    categories = [tuple(hit.listing.get("category", ())) for hit in hits]
-    category_shares = _compute_category_shares(categories, hits)
-    scores = []
-    for index, (hit, category) in enumerate(zip(hits, categories, strict=True)):
-        category_share = category_shares.get(category, 0.0)
-        if hit.search_score >= ranking.CODE_MATCH_SCORE:
-            scores.append(MatchScore(index, hit.search_score / top + CATEGORY_WEIGHT * category_share, 100, True, ()))
-            continue
-        title, concepts = (
-            tokenizer.split_words(tokenizer.fold_title(hit.listing["title"])),
-            thesaurus_lookup.extract_listing_concepts(hit.listing),
+    def fits_as_well_as(self, other: MatchScore) -> bool:
+        """Return whether the listing fits no worse than *other*, apart from additional adjectives in its title."""
+        return self.tier[:_SIGNIFICANT_CRITERIA] <= other.tier[:_SIGNIFICANT_CRITERIA]
+
+    @property
+    def tier(self) -> tuple[int, ...]:
+        """A sort key, best first. Listings of one tier fit equally well, so their price may decide."""
+        if self.by_code:
+            return (0,)
+        comparison = self.comparison
+        return (
+            1 + comparison.has_conflict,
+            len(comparison.missing_words) - comparison.neutral_count,
+            comparison.has_typo,
+            comparison.is_head_uncertain,
+            self.reading,
+            comparison.extra_nouns > 0,
+            comparison.extra_words > 0,
+            comparison.neutral_count,
         )
-        part_matches = [_match_part(part, title, hit.listing, concepts) for part in query.parts]
-        similarities = {
-            word: similarity for part_match in part_matches for word, similarity in part_match.similarities.items()
+
+    @property
+    def features(self) -> dict[str, float]:
+        """The inputs of the confidence model."""
+        comparison = self.comparison
+        return {
+            "intercept": 1,
+            "conflict": comparison.has_conflict,
+            "missing_words": math.log2(1 + len(comparison.missing_words) - comparison.neutral_count),
+            "neutral_words": comparison.neutral_count > 0,
+            "extra_nouns": comparison.extra_nouns > 0,
+            "extra_words": comparison.extra_words > 0,
+            "uncertain_head": comparison.is_head_uncertain,
+            "reordered": comparison.is_reordered,
+            "typo": comparison.has_typo,
+            "synonym": bool(comparison.synonyms),
+            "later_reading": self.reading > 0,
+            "category_support": self.category_support,
         }
-        similarities |= dict.fromkeys(sizes - _extract_dimensions(hit.listing["title"]), 0.0)
-        missing_words = tuple(word for word, similarity in similarities.items() if similarity < MIN_WORD_SIMILARITY)
-        title_similarity = (
-            fuzz.ratio(" ".join(word for part_match in part_matches for word in part_match.words), " ".join(title))
-            / 100
-        )
-        synonyms = tuple(part_match.synonym for part_match in part_matches if part_match.synonym)
-        # Search scores synonyms lower and cannot identify a title's head noun.
-        search_score = _SATURATION_SCORE if synonyms and query.is_same_concept(concepts) else hit.search_score
-        confidence = _estimate_confidence(
-            category_share, title_similarity, search_score, min(similarities.values(), default=0.0)
-        )
-        scores.append(
-            MatchScore(
-                index,
-                hit.search_score / top + CATEGORY_WEIGHT * category_share + TITLE_WEIGHT * title_similarity,
-                confidence * SYNONYM_CONFIDENCE // 100 if synonyms else confidence,
-                False,
-                missing_words,
-                synonyms,
-                query.is_same_concept(concepts),
-                query.is_other_concept(concepts),
-                is_attribute_unstated=bool(query.concept_ids)
-                and all(missing in _get_uncontradicted_attributes(query.parts, concepts) for missing in missing_words),
-            )
-        )
-    return sorted(scores, key=_sort_key)
+
+    @property
+    def confidence(self) -> int:
+        """The estimated probability, in percent, that this is exactly what the line names."""
+        if self.by_code:
+            return 100
+        logit = sum(CONFIDENCE_WEIGHTS[name] * value for name, value in self.features.items())
+        return min(round(100 / (1 + math.exp(-logit))), _MAX_ESTIMATED_CONFIDENCE)
 
 
-def _sort_key(score: MatchScore) -> tuple[bool, int, bool, bool, float, int]:
-    return (
-        not score.by_code,
-        len(score.missing_words),
-        score.is_other_concept,
-        bool(score.synonyms),
-        -score.score,
-        score.hit_index,
-    )
+def score_listing(readings: Sequence[str], listing: Mapping[str, Any]) -> MatchScore:
+    """Score one listing against the reading of a line that fits it best. There must be at least one reading."""
+    scores = (MatchScore(compare_listing(text, listing), index) for index, text in enumerate(readings))
+    return replace(min(scores, key=lambda score: score.tier), by_code=_has_code(listing, readings[0]))
 
 
-@dataclass(frozen=True, slots=True)
-class _PartMatch:
-    """How well a listing matches one phrase of a shopping list line."""
+def rank_listings(readings: Sequence[str], listings: Sequence[Mapping[str, Any]]) -> list[tuple[int, MatchScore]]:
+    """Return (index, score) for each listing, best first. Ties keep the order of *listings*.
 
-    similarities: Mapping[str, float]
-    """The best similarity for each word of the phrase."""
-    words: Sequence[str]
-    """The phrase as worded in the listing."""
-    synonym: str = ""
-    """The synonym that the listing uses, if any."""
-
-
-def _match_part(
-    part: ConceptPhrase, title: Sequence[str], listing: Mapping[str, Any], concepts: ListingConcepts
-) -> _PartMatch:
-    similarities = {word: _match_word(word, title, listing) for word in part.words if word not in _OPTIONAL_WORDS}
-    if (
-        min(similarities.values(), default=1.0) >= _SUBSTRING_SIMILARITY
-        or (synonym := thesaurus_lookup.find_synonym(part, concepts)) is None
-    ):
-        # Try word by word: a tire in a bicycle category is a bike tire.
-        return _PartMatch(
-            {
-                word: max(similarity, _match_word_by_synonym(word, concepts))
-                for word, similarity in similarities.items()
-            },
-            part.words,
-        )
-    return _PartMatch(dict.fromkeys(similarities, _SUBSTRING_SIMILARITY), *synonym)
+    Within a tier, the most common category is preferred: most "peaches" are fruit, and a few are candy.
+    """
+    scores = [score_listing(readings, listing) for listing in listings]
+    categories = [tuple(listing.get("category", ())) for listing in listings]
+    counts = Counter(category for category, score in zip(categories, scores, strict=True) if score.is_plausible)
+    scores = [
+        replace(score, category_support=(counts[category] - 1) / counts.total())
+        if category and score.is_plausible
+        else score
+        for category, score in zip(categories, scores, strict=True)
+    ]
+    return sorted(enumerate(scores), key=lambda item: _get_sort_key(item[1]))
 
 
-def _match_word_by_synonym(word: str, concepts: ListingConcepts) -> float:
-    """Return a fixed high similarity if the listing contains a synonym of *word*, else 0."""
-    return (
-        _SUBSTRING_SIMILARITY
-        if all(thesaurus_lookup.find_synonym(part, concepts) for part in load_thesaurus().segment((word,)))
-        else 0.0
-    )
+def _get_sort_key(score: MatchScore) -> tuple[tuple[int, ...], bool, float, bool]:
+    return score.tier, bool(score.comparison.synonyms), -score.category_support, score.comparison.is_reordered
 
 
-def _get_uncontradicted_attributes(parts: Sequence[ConceptPhrase], concepts: ListingConcepts) -> set[str]:
-    """Return the attribute words of a shopping list line, such as "red", that the listing does not contradict."""
-    return {
-        word
-        for part in parts
-        if part.is_qualifier and not thesaurus_lookup.contradicts_attribute(part, concepts)
-        for word in part.words
-    }
-
-
-def _extract_dimensions(text: str) -> set[str]:
-    """Return the dimensions mentioned in a text, such as "8 x 40", in normalized form."""
-    return {
-        dimension.replace(" ", "").replace(",", ".") for dimension in _DIMENSIONS.findall(tokenizer.fold_title(text))
-    }
-
-
-def _estimate_confidence(
-    category_share: float, title_similarity: float, search_score: int, word_similarity: float
-) -> int:
-    normalized_score = min(search_score / _SATURATION_SCORE, 1.0)
-    logit = (
-        _INTERCEPT
-        + _CATEGORY_COEFFICIENT * category_share
-        + _TITLE_COEFFICIENT * title_similarity
-        + _SCORE_COEFFICIENT * normalized_score
-        + _WORD_COEFFICIENT * word_similarity
-    )
-    return round(100 / (1 + math.exp(-logit)))
-
-
-def _compute_category_shares(
-    categories: Sequence[tuple[str, ...]], hits: Sequence[MatchCandidate]
-) -> dict[tuple[str, ...], float]:
-    """Return, for each product category, its fraction of the summed search scores of the top hits."""
-    totals: dict[tuple[str, ...], float] = defaultdict(float)
-    for category, hit in zip(categories[:CATEGORY_SAMPLE_SIZE], hits, strict=False):
-        totals[category] += hit.search_score
-    grand_total = sum(totals.values()) or 1.0
-    return {category: total / grand_total for category, total in totals.items()}
-
-
-def _match_word(word: str, title: Sequence[str], listing: Mapping[str, Any]) -> float:
-    """Return the best similarity between *word* and any word of a listing, from 0 to 1."""
-    best = _best_similarity(word, title)
-    if best < 1 and len(word) >= _MIN_FUZZY_CHARS and word in "".join(title):
-        best = max(best, _SUBSTRING_SIMILARITY)  # Part numbers and compounds may be written with spaces.
-    if best >= _SUBSTRING_SIMILARITY:
-        return best
-    labels = (listing.get("brand", ""), *listing.get("category", ()), *listing.get("tags", ()))
-    best = max(best, _best_similarity(word, tokenizer.split_words(tokenizer.fold_text(" ".join(labels)))))
-    if best >= _SUBSTRING_SIMILARITY:
-        return best
-    texts = (listing.get("text", ""), *(f"{name} {value}" for name, value in listing.get("attributes", {}).items()))
-    return max(best, _best_similarity(word, tokenizer.split_words(tokenizer.fold_text(" ".join(texts)))))
-
-
-def _best_similarity(word: str, candidates: Sequence[str]) -> float:
-    if word in candidates:
-        return 1.0
-    if len(word) < _MIN_FUZZY_CHARS or any(map(str.isdigit, word)):  # Numbers must match exactly.
-        return 0.0
-    if any(candidate.startswith(word) or candidate.endswith(word) for candidate in candidates):
-        return _AFFIX_SIMILARITY
-    return max((fuzz.ratio(word, candidate) / 100 for candidate in candidates), default=0.0)
+def _has_code(listing: Mapping[str, Any], text: str) -> bool:
+    if not any(map(str.isdigit, text)):  # A coffee machine with the SKU "coffee" is no match for that word.
+        return False
+    codes = (listing.get("sku", ""), listing.get("mpn", ""), tokenizer.normalize_gtin(listing.get("gtin", "")))
+    return not set(map(tokenizer.normalize_code, codes)).isdisjoint(tokenizer.get_candidate_codes(text))

@@ -1,53 +1,53 @@
 """Matching of shopping list lines against the local catalog, so that no other node learns what is on a list.
 
-Search finds candidates by product code or words. They are then re-ranked (`match_scoring`), the number of packs to buy
-is computed, and the buyer's product preferences are applied.
+Search retrieves candidates by product code or words. Every offer is then checked against the line itself
+(`match_scoring`), the number of packs to buy is computed, and the buyer's product preferences are applied.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 
-from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.schemas import Json
-from coopnode.shopping import pack_counts, recipe_portions
+from coopnode.common.units import BaseUnit
+from coopnode.shopping import food_measures, pack_counts, recipe_lines
 from coopnode.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
-from coopnode.shopping.match_scoring import MatchCandidate, MatchScore, score_hits
+from coopnode.shopping.match_scoring import MatchScore, rank_listings, score_listing
 from coopnode.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.shopping.parser.models import ShoppingListLine
+from coopnode.shopping.product_text import WordRole, analyze_text
 from coopnode.storage import Transaction
 
 MAX_CANDIDATES = 20
-"""Products retrieved per line."""
-MAX_SYNONYM_CANDIDATES = 10
-"""Additional products retrieved through synonyms."""
+"""Products retrieved per search."""
+MAX_SEARCHES = 4
+"""Per line."""
+MAX_RECHECKED_PRODUCTS = 3
+"""Products whose other offers are examined if no search result matches a line in full."""
 MAX_PRODUCTS = 8
 """Products shown to the buyer per line."""
 MAX_CHEAPEST_OFFERS, MAX_NEAREST_OFFERS = 16, 8
 """Offers considered per product if there are many."""
-MIN_RELATIVE_SCORE = 0.75
-"""A product scoring below this fraction of the best counts as a different product."""
-_SUBSTITUTE_REASONS = frozenset(
-    {MatchReason.ATTRIBUTE_UNSTATED, MatchReason.MISSING_WORDS, MatchReason.UNCERTAIN, MatchReason.OTHER_MEASURE}
-)
-"""Match reasons that demote a product to a substitute, which the planner does not buy on its own."""
 _MAX_SURPLUS_RATIO = 3
 """A product's pack is too large if it forces buying this many times as much as the best-fitting product does."""
-_QUERY_SYNTAX = str.maketrans({'"': " ", ":": " "})
-"""Replaces search operators with spaces, since they have no special meaning in a shopping list."""
+_SIZE_REASONS = {
+    PackSizeSource.UNKNOWN: MatchReason.SIZE_UNKNOWN,
+    PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
+}
+_QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
 
 
 @dataclass(frozen=True, slots=True)
-class _ScoredProduct:
+class ScoredCandidate:
     """A search result with its match score."""
 
     product: ProductHit
     listing: Json
-    match_score: MatchScore
+    score: MatchScore
 
 
 class ShoppingListMatcher:
@@ -66,15 +66,22 @@ class ShoppingListMatcher:
     ) -> LineMatch:
         """Return the products that match a shopping list line. *filters* may restrict the location and sellers."""
         preference, filters = preference or LinePreference(), filters or SearchQuery()
-        product_line = recipe_portions.to_product_line(line)
-        required = pack_counts.get_required_amount(product_line)
-        scored = self._search(tx, catalog, product_line, filters)
-        preliminary = [
-            candidate for result in scored if (candidate := _build_product(catalog, required, result)) is not None
+        product_line = recipe_lines.to_product_line(line)
+        readings = recipe_lines.list_readings(product_line)
+        required = food_measures.add_conversions(
+            pack_counts.get_required_amount(product_line), replace(product_line, words=(readings or [""])[0])
+        )
+        candidates = self.find_candidates(tx, catalog, [line.code], filters) if line.code else []
+        if not (candidates := [candidate for candidate in candidates if candidate.score.by_code]):
+            candidates = self.find_candidates(tx, catalog, readings, filters)
+        scored = [
+            (product, candidate.score)
+            for candidate in candidates
+            if (product := _build_product(required, candidate)) is not None
         ]
         products = [
-            self._add_all_offers(tx, catalog, required, candidate, filters)
-            for candidate in _rank_products(line, required, preliminary, scored)
+            self._add_other_offers(tx, catalog, required, readings, product, filters)
+            for product in _select_products(product_line, required, scored)[:MAX_PRODUCTS]
         ]
         numbers = {product.number for product in products}
         for number in preference.only - numbers:  # Chosen under other words, or ranked too low to be retrieved.
@@ -82,38 +89,67 @@ class ShoppingListMatcher:
         products, is_stale = _apply_preference(sorted(products, key=_is_substitute), preference)
         return LineMatch(line, required, tuple(products[:MAX_PRODUCTS]), preference, is_stale)
 
+    def find_candidates(
+        self, tx: Transaction, catalog: CatalogReader, readings: Sequence[str], filters: SearchQuery
+    ) -> list[ScoredCandidate]:
+        """Search for the readings of a line until one is matched in full, and return the results, best first."""
+        hits: dict[int, tuple[ProductHit, Json]] = {}
+        candidates: list[ScoredCandidate] = []
+        for text in _list_queries(readings):
+            for product in self._search(tx, text, filters):
+                if product.product_id not in hits and (
+                    listing := catalog.get_listing(product.offer.member_id, product.offer.sku)
+                ):
+                    hits[product.product_id] = product, listing
+            candidates = _rank_hits(readings, list(hits.values()))
+            if candidates and candidates[0].score.is_complete:
+                return candidates
+        # The offer that represents a product in search need not be the one that fits the line.
+        for candidate in candidates[:MAX_RECHECKED_PRODUCTS]:
+            if candidate.product.offer_count > 1:
+                hits[candidate.product.product_id] = self._find_best_offer(tx, catalog, readings, candidate, filters)
+        return _rank_hits(readings, list(hits.values()))
+
     # Helpers
 
-    def _search(
-        self, tx: Transaction, catalog: CatalogReader, line: ShoppingListLine, filters: SearchQuery
-    ) -> list[_ScoredProduct]:
-        """Return scored search results, best first: by product code, or else by words."""
-        for text in filter(None, (line.code, line.words.translate(_QUERY_SYNTAX).strip())):
-            # The trailing space disables prefix matching of the last word.
-            query = replace(filters, text=f"{text} ", facets=False)
-            products = retrieve_candidates(partial(self._search_service.search, tx), query)
-            with_listings = [
-                (result, catalog.get_listing(result.offer.member_id, result.offer.sku)) for result in products
-            ]
-            listed = [(product, listing) for product, listing in with_listings if listing is not None]
-            scores = score_hits(text, [MatchCandidate(listing, product.offer.score) for product, listing in listed])
-            if scores and (text != line.code or scores[0].by_code):
-                return [_ScoredProduct(*listed[score.hit_index], score) for score in scores]
-        return []
+    def _search(self, tx: Transaction, text: str, filters: SearchQuery) -> Sequence[ProductHit]:
+        # The trailing space disables prefix matching of the last word.
+        query = replace(filters, text=f"{text} ", facets=False, limit=MAX_CANDIDATES)
+        result = self._search_service.search(tx, query)
+        if result.is_partial_match:
+            return result.products
+        return (*result.products, *self._search_service.search(tx, replace(query, synonyms_only=True)).products)
 
-    def _add_all_offers(
+    def _find_best_offer(
+        self,
+        tx: Transaction,
+        catalog: CatalogReader,
+        readings: Sequence[str],
+        candidate: ScoredCandidate,
+        filters: SearchQuery,
+    ) -> tuple[ProductHit, Json]:
+        hits = [(candidate.product, candidate.listing)]
+        for offer in self._find_offers(tx, candidate.product.product_id, filters):
+            if listing := catalog.get_listing(offer.member_id, offer.sku):
+                hits.append((replace(candidate.product, offer=offer), listing))
+        return min(hits, key=lambda hit: score_listing(readings, hit[1]).tier)
+
+    def _add_other_offers(
         self,
         tx: Transaction,
         catalog: CatalogReader,
         required: RequiredAmount,
+        readings: Sequence[str],
         product: MatchedProduct,
         filters: SearchQuery,
     ) -> MatchedProduct:
-        """Return a product with all its offers, marked as sold out if none is available."""
+        """Return a product with all offers that fit the line, marked as sold out if none is available."""
         if product.seller_count > 1:
             measured = required if MatchReason.OTHER_MEASURE not in product.reasons else RequiredAmount(1)
             offers = _build_offers(catalog, measured, self._find_offers(tx, product.number, filters))
-            product = replace(product, offers=offers or product.offers)
+            fitting = _filter_offers(readings, product, offers)
+            seller_count = product.seller_count - (len(offers) - len(fitting))
+            product = replace(product, offers=fitting or product.offers, seller_count=max(seller_count, 1))
         if any(offer.is_available for offer in product.offers):
             return product
         return replace(product, reasons=(*product.reasons, MatchReason.SOLD_OUT), is_acceptable=False)
@@ -143,37 +179,68 @@ class ShoppingListMatcher:
         return (*offers[:MAX_CHEAPEST_OFFERS], *near[:MAX_NEAREST_OFFERS])
 
 
-def retrieve_candidates(find: Callable[[SearchQuery], SearchResults], query: SearchQuery) -> list[ProductHit]:
-    """Return the products matching a shopping list line's words, followed by those matching synonyms."""
-    result = find(replace(query, limit=MAX_CANDIDATES))
-    if result.is_partial_match:
-        return list(result.products)  # The relaxed search already tried synonyms.
-    numbers = {product.product_id for product in result.products}
-    others = find(replace(query, limit=MAX_SYNONYM_CANDIDATES, synonyms_only=True)).products
-    return [*result.products, *(product for product in others if product.product_id not in numbers)]
+def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, Json]]) -> list[ScoredCandidate]:
+    ranking = rank_listings(readings, [listing for _, listing in hits])
+    return [ScoredCandidate(*hits[index], score) for index, score in ranking]
 
 
-def _build_product(catalog: CatalogReader, required: RequiredAmount, scored: _ScoredProduct) -> MatchedProduct | None:
+def _list_queries(readings: Sequence[str]) -> list[str]:
+    """Return the texts to search for: the readings of a line, and then only its head noun.
+
+    The last one finds the product even if search knows none of the line's other words.
+    """
+    queries = [reading.translate(_QUERY_SYNTAX) for reading in readings[: MAX_SEARCHES - 1]]
+    if (
+        readings
+        and (text := analyze_text(readings[0])).head is not None
+        and text.words[text.head].role is WordRole.MAIN
+    ):
+        queries.append(" ".join(text.words[text.head].phrase.words))
+    return list(dict.fromkeys(queries))
+
+
+def _filter_offers(
+    readings: Sequence[str], product: MatchedProduct, offers: Sequence[SellerOffer]
+) -> tuple[SellerOffer, ...]:
+    """Return the offers that fit the line as well as the one by which the product was found.
+
+    Grouping is not trusted here, because a plan must not buy a cheaper offer of something else. An offer with the same
+    barcode may word its title differently, as long as it does not conflict with the line.
+    """
+    matched = product.best_offer.listing
+    if not readings or MatchReason.CODE in product.reasons:
+        return tuple(offers)
+    reference = score_listing(readings, matched)
+    fitting = []
+    for offer in offers:
+        score = score_listing(readings, offer.listing)
+        has_same_gtin = bool(matched.get("gtin")) and offer.listing.get("gtin") == matched["gtin"]
+        if score.fits_as_well_as(reference) or (has_same_gtin and score.is_plausible):
+            fitting.append(offer)
+    return tuple(fitting)
+
+
+def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> MatchedProduct | None:
     """Build a `MatchedProduct` from a search hit, with only the hit's own offer rather than all sellers' offers."""
-    search_offers, reasons = (scored.product.offer,), _get_reasons(scored.match_score)
-    offers = _build_offers(catalog, required, search_offers)
-    if not offers:
+    score, distance_m = candidate.score, candidate.product.offer.distance_m
+    reasons = [_get_reason(score)]
+    offer = _build_offer(candidate.listing, required, distance_m)
+    if offer is None:
         # Sold by another measure, but one pack may still be useful.
-        offers = _build_offers(catalog, RequiredAmount(1), search_offers)
-        reasons = (*reasons, MatchReason.OTHER_MEASURE)
-    if not offers:
+        offer = _build_offer(candidate.listing, RequiredAmount(1), distance_m)
+        reasons.append(MatchReason.OTHER_MEASURE)
+    if offer is None:
         return None
-    if offers[0].pack.size_source is PackSizeSource.UNKNOWN:
-        reasons = (*reasons, MatchReason.SIZE_UNKNOWN)
-    score = scored.match_score
+    if offer.pack.size_source in _SIZE_REASONS:
+        reasons.append(_SIZE_REASONS[offer.pack.size_source])
     return MatchedProduct(
-        scored.product.product_id,
-        offers,
-        scored.product.offer_count,
+        candidate.product.product_id,
+        (offer,),
+        candidate.product.offer_count,
         score.confidence,
-        reasons,
-        score.missing_words,
-        score.synonyms,
+        tuple(reasons),
+        () if score.by_code else score.comparison.missing_words,
+        () if score.by_code else score.comparison.synonyms,
     )
 
 
@@ -220,79 +287,78 @@ def _get_listing_id(offer: SellerOffer) -> tuple[str, str]:
     return offer.listing["member"], offer.listing["sku"]
 
 
-def _get_reasons(score: MatchScore) -> tuple[MatchReason, ...]:
+def _get_reason(score: MatchScore) -> MatchReason:
+    comparison = score.comparison
     if score.by_code:
-        return (MatchReason.CODE,)
-    if score.missing_words:
-        return (
-            MatchReason.ATTRIBUTE_UNSTATED
-            if score.is_attribute_unstated and not score.is_other_concept
-            else MatchReason.MISSING_WORDS,
-        )
-    if not score.is_confident:
-        return (MatchReason.UNCERTAIN,)
-    return (MatchReason.SYNONYM if score.synonyms else MatchReason.GOOD_MATCH,)
+        return MatchReason.CODE
+    if comparison.missing_words:
+        is_unstated = comparison.are_attributes_missing and not comparison.has_conflict
+        return MatchReason.ATTRIBUTE_UNSTATED if is_unstated else MatchReason.MISSING_WORDS
+    if comparison.has_conflict or comparison.is_head_uncertain:
+        return MatchReason.UNCERTAIN
+    return MatchReason.SYNONYM if comparison.synonyms else MatchReason.GOOD_MATCH
 
 
-def _rank_products(
-    line: ShoppingListLine,
-    required: RequiredAmount,
-    products: Sequence[MatchedProduct],
-    scored: Sequence[_ScoredProduct],
+def _select_products(
+    line: ShoppingListLine, required: RequiredAmount, scored: Sequence[tuple[MatchedProduct, MatchScore]]
 ) -> list[MatchedProduct]:
-    """Sort products for display and mark those that the planner may buy."""
-    by_number = {candidate.product.product_id: candidate for candidate in scored}
-    disqualifiers = _SUBSTITUTE_REASONS
-    if not any(_is_qualified(candidate, disqualifiers) for candidate in products):
-        disqualifiers -= {MatchReason.ATTRIBUTE_UNSTATED}  # Carrots that may not be organic are better than none.
-    best = next(
-        (
-            by_number[candidate.number]
-            for candidate in products
-            if candidate.number in by_number and _is_qualified(candidate, disqualifiers)
+    """Mark the products that the planner may buy, and put them first. *scored* is sorted best first."""
+    usable = [
+        (product, score)
+        for product, score in scored
+        if score.is_plausible and MatchReason.OTHER_MEASURE not in product.reasons
+    ]
+    equivalent = [item[0] for item in usable if _is_equivalent(item, usable[0])]
+    rejections = _check_pack_sizes(line, required, equivalent)
+    numbers = {product.number for product in equivalent}
+    return [
+        *(replace(product, is_acceptable=True) for product in equivalent if product.number not in rejections),
+        *(
+            replace(product, reasons=(*product.reasons, rejections[product.number]))
+            for product in equivalent
+            if product.number in rejections
         ),
-        None,
-    )
-    close: list[MatchedProduct] = []
-    others: list[MatchedProduct] = []
+        *(product for product, _ in scored if product.number not in numbers),
+    ]
+
+
+def _is_equivalent(candidate: tuple[MatchedProduct, MatchScore], best: tuple[MatchedProduct, MatchScore]) -> bool:
+    """Return whether a product fits as well as the best match, and is of the same kind or in the same category."""
+    (product, score), (best_product, best_score) = candidate, best
+    if score.tier > best_score.tier:
+        return False
+    if score.by_code or product.best_offer.listing.get("category") == best_product.best_offer.listing.get("category"):
+        return True
+    # Sellers name their categories differently.
+    is_same_seller = product.best_offer.listing["member"] == best_product.best_offer.listing["member"]
+    return not is_same_seller and score.comparison.is_same_concept and best_score.comparison.is_same_concept
+
+
+def _check_pack_sizes(
+    line: ShoppingListLine, required: RequiredAmount, products: Sequence[MatchedProduct]
+) -> dict[int, MatchReason]:
+    """Return, by product number, why a product's pack is unsuitable.
+
+    A stated pack size is binding if it is in stock. So is a length: two cables of 1 m do not replace one of 2 m.
+    """
+    is_length = required.measure is BaseUnit.METER
+    size = line.pack_size or (line.quantity if is_length else None)
+    available = [product for product in products if product.best_offer.is_available] or products
+    if size is not None and any(pack_counts.has_pack_size(product.best_offer.listing, size) for product in available):
+        return {
+            product.number: MatchReason.OTHER_PACK_SIZE
+            for product in products
+            if not pack_counts.has_pack_size(product.best_offer.listing, size)
+        }
+    min_surplus = min((_get_surplus_ratio(required, product) for product in available), default=1.0)
+    rejections = {}
     for product in products:
-        candidate = by_number.get(product.number)
-        is_close = best is None or candidate is None or _is_equivalent(candidate, best)
-        (close if _is_qualified(product, disqualifiers) and is_close else others).append(product)
-    min_surplus = min((_get_surplus_ratio(required, product) for product in close), default=1.0)
-    acceptable, oversized = [], []
-    for product in close:
-        if _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):
-            oversized.append(replace(product, reasons=(*product.reasons, MatchReason.PACK_TOO_LARGE)))
-        else:
-            acceptable.append(replace(product, is_acceptable=True))
-    if line.pack_size is not None and (
-        exact := [
-            candidate
-            for candidate in acceptable
-            if pack_counts.has_pack_size(candidate.best_offer.listing, line.pack_size)
-        ]
-    ):
-        acceptable = exact + [candidate for candidate in acceptable if candidate not in exact]
-    return (acceptable + oversized + others)[:MAX_PRODUCTS]
-
-
-def _is_qualified(product: MatchedProduct, disqualifiers: frozenset[MatchReason]) -> bool:
-    return disqualifiers.isdisjoint(product.reasons)
-
-
-def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
-    """Return whether a product fits about as well as the best match: same category and similar score."""
-    if best.match_score.by_code:
-        return candidate.match_score.by_code
-    if (
-        candidate.match_score.is_same_concept
-        and best.match_score.is_same_concept
-        and (candidate.match_score.synonyms or best.match_score.synonyms)
-    ):
-        return True  # Sellers use different categories.
-    same_category = candidate.listing.get("category") == best.listing.get("category")
-    return same_category and candidate.match_score.score >= MIN_RELATIVE_SCORE * best.match_score.score
+        pack = product.best_offer.pack
+        if is_length and line.pack_size and pack.size_source is PackSizeSource.STATED and not pack.bulk_unit_size:
+            rejections[product.number] = MatchReason.OTHER_PACK_SIZE
+        elif _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):
+            rejections[product.number] = MatchReason.PACK_TOO_LARGE
+    return rejections
 
 
 def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:

@@ -68,7 +68,7 @@ def decode_text_file(data: bytes) -> str:
 
 def get_line_key(line: ShoppingListLine) -> str:
     """Return the key under which a list line's product preference is stored: its GTIN or its normalized words."""
-    return line.code or " ".join(tokenizer.split_words(tokenizer.fold_title(line.words)))
+    return line.code or " ".join(tokenizer.tokenize(line.words))
 
 
 def serialize_preferences(preferences: Mapping[str, LinePreference]) -> SerializedPreferences:

@@ -1,7 +1,7 @@
 """Calculation of how many packs (units of sale) of a listing cover a shopping list line, and what they cost.
 
 The line determines the unit (grams, milliliters, pieces or packs), and each listing's pack size is converted to it
-using integer arithmetic. A listing sold by another measure, such as volume instead of weight, cannot be converted.
+using integer arithmetic. Another measure, such as volume instead of weight, is converted only by an estimate.
 """
 
 from __future__ import annotations
@@ -18,10 +18,13 @@ from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
+from coopnode.shopping.parser.quantities import parse_numeral
 
 _MICRO_PER_MILLI = 1_000
 _MICRO_PER_PIECE = 1_000_000
 _MULTIPACK = re.compile(r"(\d{1,3}) ?x ?(\d+(?:[.,]\d{1,3})?) ?(?:kg|gr?|[cm]?l|lit(?:re|er))\b")
+_TITLE_AMOUNT = re.compile(r"(?<![\w.,/])(\d+(?:[.,/]\d+)?) ?(fl oz|[^\W\d_]+)\b")
+_TITLE_UNITS = frozenset({"KGM", "GRM", "LBR", "ONZ", "LTR", "CLT", "MLT", "PTI", "QTI", "GLI", "OZA", "MTR", "FOT"})
 _PIECES = re.compile(
     r"\b(?:box|pack|packet|bag|set|carton|lot|boite|paquet|packung|beutel|dose|net|filet"
     r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
@@ -30,6 +33,7 @@ _PIECES = re.compile(
 """Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack"."""
 _COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
 """Matches a count with its unit in a normalized title: "9 rolls", "500 sheets", "3 paar"."""
+_NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
 _PAIR, _SHEET = "PR", "XST"
@@ -48,6 +52,8 @@ class PackSizeSource(StrEnum):
     """From a field or the title of the listing."""
     GROSS_WEIGHT = "weighed"
     """Approximated by the weight with packaging."""
+    ESTIMATED = "estimated"
+    """Converted from another measure by a typical density or piece weight."""
     UNKNOWN = "not"
     """One pack is assumed to cover the line."""
 
@@ -65,6 +71,10 @@ class RequiredAmount:
 
     For pieces, the package word that ends the name, such as bags in "tea bags".
     """
+    density_g_per_l: int = 0
+    """For converting between weight and volume. 0 if unknown."""
+    piece_weight_g: int = 0
+    """For converting pieces to weight. 0 if unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,17 +140,23 @@ def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> P
         return _build_counted_pack(listing, required, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
     if required.measure is BaseUnit.PIECE:
-        return PackOption(_count_pieces(listing, contents, required), PackSizeSource.STATED, tiers, min_quantity)
+        pieces, weight = _count_pieces(listing, contents, required), _get_contents(listing)
+        if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
+            pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
+            return PackOption(pieces, PackSizeSource.ESTIMATED, tiers, min_quantity)
+        return PackOption(pieces, PackSizeSource.STATED, tiers, min_quantity)
     if contents is not None and contents[0] is required.measure and "pack_milli" not in listing:
         return _build_bulk_pack(contents, required, tiers, min_quantity)
-    if contents is None or contents[0] is BaseUnit.PIECE:
-        contents = _parse_title_amount(listing["title"])
-    if contents is not None:
-        return (
-            PackOption(max(contents[1] // _MICRO_PER_MILLI, 1), PackSizeSource.STATED, tiers, min_quantity)
-            if contents[0] is required.measure
-            else None
-        )
+    contents = _get_contents(listing)
+    if contents is not None and contents[0] is not BaseUnit.PIECE:
+        size = -(-contents[1] // _MICRO_PER_MILLI)  # Rounded up, so that two packs of 1 lb cover 2 lb.
+        if contents[0] is required.measure:
+            return PackOption(max(size, 1), PackSizeSource.STATED, tiers, min_quantity)
+        density = required.density_g_per_l
+        if not density or {contents[0], required.measure} != {BaseUnit.KILOGRAM, BaseUnit.LITER}:
+            return None
+        size = size * density // 1_000 if contents[0] is BaseUnit.LITER else size * 1_000 // density
+        return PackOption(max(size, 1), PackSizeSource.ESTIMATED, tiers, min_quantity)
     if required.measure is BaseUnit.KILOGRAM and listing.get("weight_g"):
         return PackOption(listing["weight_g"], PackSizeSource.GROSS_WEIGHT, tiers, min_quantity)
     return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
@@ -148,10 +164,16 @@ def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> P
 
 def has_pack_size(listing: Mapping[str, Any], size: LineQuantity) -> bool:
     """Return whether a listing's pack has exactly the given size."""
-    expected, contents = _to_amount(size), unit_prices.get_listing_amount(listing)
+    expected = _to_amount(size)
+    return expected is not None and expected == _get_contents(listing)
+
+
+def _get_contents(listing: Mapping[str, Any]) -> BaseAmount | None:
+    """Return what one pack holds, preferring a measure in the title to a count of pieces."""
+    contents = unit_prices.get_listing_amount(listing)
     if contents is None or contents[0] is BaseUnit.PIECE:
-        contents = _parse_title_amount(listing["title"]) or contents
-    return expected is not None and expected == contents
+        return _parse_title_amount(listing["title"]) or contents
+    return contents
 
 
 def _to_amount(quantity: LineQuantity) -> BaseAmount | None:
@@ -207,9 +229,14 @@ def _build_counted_pack(
         return PackOption(
             max(pieces // 2, 1) if required.unit == _PAIR else pieces, PackSizeSource.STATED, tiers, min_quantity
         )
-    if required.unit == _SHEET and required.amount >= _BULK_SHEETS:
+    if required.unit == _SHEET and (required.amount >= _BULK_SHEETS or _is_sold_by_weight(listing)):
         return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
     return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
+
+
+def _is_sold_by_weight(listing: Mapping[str, Any]) -> bool:
+    contents = _get_contents(listing)
+    return contents is not None and contents[0] is BaseUnit.KILOGRAM
 
 
 def _get_package_suffix_unit(name: str) -> str:
@@ -244,9 +271,19 @@ def _count_pieces(listing: Mapping[str, Any], contents: BaseAmount | None, requi
 
 
 def _parse_title_amount(title: str) -> BaseAmount | None:
-    """Return the total weight or volume in a title: "2,5 kg", "6 x 0.5 l"."""
+    """Return the total weight or volume in a title ("2,5 kg", "6 x 0.5 l"), or else its only length in meters."""
     plain = _normalize_title(title)
-    amount = unit_prices.parse_title_amount(plain)
+    amounts = [
+        amount
+        for number, word in _TITLE_AMOUNT.findall(plain)
+        if (named_unit := units.find_unit(word)) is not None
+        and named_unit.unit.code in _TITLE_UNITS
+        and named_unit.multiplier == 1
+        and (numeral := parse_numeral(number)) is not None
+        and (amount := named_unit.unit.to_base_amount(round(1_000 * numeral[named_unit.unit.micro >= 1_000_000])))
+    ]
+    contents = [amount for amount in amounts if amount[0] is not BaseUnit.METER]
+    amount = contents[-1] if contents else amounts[0] if len(amounts) == 1 else None
     multipack = _MULTIPACK.search(plain)
     return (
         (amount[0], amount[1] * int(multipack[1])) if amount is not None and multipack and int(multipack[1]) else amount
@@ -254,4 +291,4 @@ def _parse_title_amount(title: str) -> BaseAmount | None:
 
 
 def _normalize_title(title: str) -> str:
-    return tokenizer.fold_title(title).replace("-", " ")
+    return _NUMBER_BOUNDARY.sub(" ", tokenizer.fold_text(title)).replace("-", " ")

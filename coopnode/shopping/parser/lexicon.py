@@ -17,11 +17,15 @@ def _phrase_set(text: str) -> frozenset[str]:
     return frozenset(phrase.strip() for phrase in text.split(","))
 
 
+def _inflect(stems: str, endings: str) -> frozenset[str]:
+    return frozenset(stem + ending for stem in stems.split() for ending in ("", *endings.split()))
+
+
 # Around a number
 
 APPROXIMATORS = _word_set(
     "ca circa zirka etwa ungefähr rund knapp gut mind mindestens about approx approximately around roughly min"
-    " env environ ~ ≈ ±"
+    " generous scant heaping env environ ~ ≈ ±"
 )
 """Words such as "about" that are ignored before a number."""
 RANGE_WORDS = _word_set("- \u2013 \u2014 to or bis oder à ou")
@@ -77,9 +81,9 @@ CONNECTORS = _word_set("of de d' du des von vom aus à a je zu per with mit avec
 CONNECTOR_ARTICLES = _word_set("la l' the")
 """Articles that are dropped after one of the `CONNECTORS`: "1 kg de la farine"."""
 SIZE_ADJECTIVES = _word_set(
-    "small large big heaped level generous good scant kleine kleiner kleines kleinen grosse grosser grosses"
-    " grossen gute guter gutes gehäufter gehäufte gestrichener gestrichene gestr geh petite petit petites petits"
-    " grande grand grandes grands bonne bon bonnes bons rase rases kl"
+    "small medium large big lg sm heaping rounded packed heaped level generous good scant kleine kleiner kleines"
+    " kleinen grosse grosser grosses grossen gute guter gutes gehäufter gehäufte gestrichener gestrichene gestr geh"
+    " petite petit petites petits grande grand grandes grands bonne bon bonnes bons rase rases kl"
 )
 """Adjectives allowed between a number and its unit: "1 small can", "2 gehäufte EL"."""
 BOXES = _word_set("box packet pack bag boîte paquet sachet lot carton packung karton schachtel paket beutel tüte")
@@ -142,26 +146,54 @@ EACH = _word_set("each apiece stück pièce st stk")
 PER = _word_set("pro per par le la das die der the a je")
 """Words between a price and its unit: "3 € per kg"."""
 PREPARATION_ADVERBS = _word_set(
-    "finely roughly freshly thinly coarsely fein grob frisch dünn finement grossièrement coupé coupés"
+    "finely roughly freshly thinly thickly coarsely lightly loosely firmly tightly gently thoroughly slightly evenly"
+    " well very fein grob frisch dünn leicht finement grossièrement fraîchement légèrement bien"
 )
-PREPARATION_WORDS = _word_set(
-    "at chopped diced sliced peeled minced grated melted softened crushed beaten drained rinsed halved quartered"
-    " cubed shredded toasted divided optional cut to plus sifted seeded deseeded trimmed washed ripe gehackt"
-    " gewürfelt geschnitten geschält gerieben zerlassen gepresst geschmolzen weich abgetropft halbiert entkernt"
-    " gewaschen gehobelt zimmerwarm lauwarm gesiebt gemahlen geriebener geriebene geriebenes gehackter gehackte"
-    " gehacktes gewürfelter gewürfelte geschälte geschälter gemahlener gemahlene in nach zum haché hachée hachés"
-    " hachées émincé émincée émincés émincées râpé râpée râpés fondu fondue pelé pelés pelées égoutté en battu"
-    " battus pressé pressée à ciselé ciselée ciselés"
+PREPARATION_PARTICIPLES = (
+    _word_set(
+        "chopped diced sliced peeled minced grated melted softened crushed beaten drained rinsed halved quartered cubed"
+        " shredded toasted divided sifted sieved seeded deseeded de-seeded trimmed washed ground cooked uncooked cored"
+        " cleaned crumbled soaked picked skinned stemmed torn chilled separated shelled pitted stoned deveined squeezed"
+        " blanched scrubbed unpeeled cracked julienned boned cooled thawed defrosted boiled hard-boiled soft-boiled"
+        " mashed warmed whipped whisked smashed bruised hulled juiced zested slivered shaved flaked snipped packed"
+        " strained steamed roasted broken pounded heaped heaping rounded level scant cold warm lukewarm boiling"
+        " room-temperature fried split topped scraped pared sifted scored"
+    )
+    | _inflect(
+        "gehackt gewürfelt geschnitten geschält gerieben zerlassen gepresst geschmolzen weich abgetropft halbiert"
+        " entkernt gewaschen gehobelt zimmerwarm lauwarm gesiebt gemahlen geraspelt gekocht hartgekocht geröstet"
+        " geputzt geviertelt zerdrückt verquirlt aufgetaut eingeweicht entsteint kalt warm kochend feingehackt",
+        "e er es en em",
+    )
+    | _inflect(
+        "haché émincé râpé fondu pelé égoutté battu pressé ciselé épluché concassé écrasé moulu tamisé ramolli cuit"
+        " lavé rincé dénoyauté épépiné grillé effilé coupé tranché froid tiède bouillant",
+        "e s es",
+    )
 )
-"""After a comma, these start a preparation note."""
-PREPARATION_PREPOSITIONS = _word_set("at to in into cut plus en à nach zum coupé coupés coupée coupées")
+"""What the cook does to an ingredient. Some also name products, such as chopped tomatoes."""
+PREPARATION_PREPOSITIONS = _word_set(
+    "at to in into cut plus from such like preferably ideally including en à nach zum davon coupé coupés coupée coupées"
+)
 """Words of a preparation note that need further words after them: "cut into cubes"."""
+PREPARATION_WORDS = PREPARATION_PARTICIPLES | PREPARATION_PREPOSITIONS | _word_set("optional ripe facultatif")
+"""After a comma, these start a preparation note."""
+PREPARATION_MARKERS = _word_set(
+    "removed only reserved discarded separated intact attached temperature apart minimum lengthwise"
+    " lengthways crosswise their entfernt nur raumtemperatur zimmertemperatur seulement retiré retirés retirées"
+    " température"
+)
+"""Anywhere in a clause, these make it a preparation note: "seeds removed", "white part only"."""
 PLUS = _word_set("+ plus and und et")
 """Between two amounts of one product: "1 cup plus 2 tbsp flour"."""
 PURPOSES = _phrase_set(
     "to taste, as needed, for dusting, for frying, for greasing, for serving, for brushing, nach geschmack, nach"
-    " belieben, nach bedarf, zum braten, zum ausbacken, zum bestäuben, zum einfetten, zum garnieren, zum"
-    " servieren, au goût, selon goût, pour servir, pour décorer"
+    " belieben, nach bedarf, zum braten, zum ausbacken, zum bestäuben, zum einfetten, zum garnieren, zum servieren,"
+    " for garnish, for garnishing, for drizzling, for sprinkling, for topping, for deep-frying, for cooking, for"
+    " rolling, for dredging, for coating, for dipping, for decoration, for decorating, to serve, to garnish, to"
+    " decorate, to finish, to glaze, such as, mixed with, dissolved in, left whole, if needed, if desired, as"
+    " required, plus extra, plus more, zum bestreuen, zum anbraten, zum bestreichen, zum frittieren, pour saupoudrer,"
+    " pour garnir, au goût, selon goût, pour servir, pour décorer"
 )
 """Phrases such as "to taste" that end a recipe line and are not part of the product name."""
 REMARK_OPENERS = _word_set(

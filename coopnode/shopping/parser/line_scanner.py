@@ -482,6 +482,8 @@ def scan_line(text: str) -> LineScanner:
             scanner.keep_words(len(line_tokens))
             break
         key = scanner.keys[scanner.pos]
+        if scanner.pos and line_tokens[scanner.pos - 1].text.endswith(",") and scanner.match_remark():
+            continue  # After a comma, any word can start a remark.
         for rule in _get_rules(key) if len(key) <= MAX_TOKEN_CHARS else ():
             if rule(scanner):
                 break

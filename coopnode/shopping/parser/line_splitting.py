@@ -8,22 +8,27 @@ from __future__ import annotations
 
 import re
 
+from coopnode.shopping.parser.dual_measures import split_dual_measures
 from coopnode.shopping.parser.lexicon import (
     CONJUNCTIONS,
     DESCRIPTORS,
+    OR,
     PREPARATION_ADVERBS,
-    PREPARATION_PREPOSITIONS,
     PREPARATION_WORDS,
     REMARK_OPENERS,
     SEASONING,
 )
 from coopnode.shopping.parser.line_scanner import LineScanner, scan_line
+from coopnode.shopping.parser.remarks import is_modifier, is_preparation_note
 from coopnode.shopping.parser.tokens import join_tokens
 
 _BRACKETS = re.compile(r"\([^()]*\)")
+_UNSPLITTABLE = re.compile(rf"{_BRACKETS.pattern}|\b(?:juice|zest) and (?:\w+ )?(?:juice|zest)", re.IGNORECASE)
+"""Brackets and "juice and zest", whose separators do not end an item."""
 _COMMA = re.compile(r",\s+|,(?![0-9])|;\s*|\s+/\s+")
 _AND = re.compile(r"\s+(?:and|und|et|&)\s+", re.IGNORECASE)
 _AMOUNT = re.compile(r"\.?[0-9¼-¾⅐-⅞]")
+_DESCRIPTION_STARTS = OR | {"about", "approximately", "with", "without", "no", "mit", "ohne", "avec", "sans"}
 _MAX_SHORT_ITEM_WORDS = 3
 """Maximum number of words for a comma-separated segment without a quantity to count as an item of its own."""
 _MAX_ANALYZED_SEGMENTS = 200
@@ -32,6 +37,9 @@ _MAX_ANALYZED_SEGMENTS = 200
 
 def split_items(text: str) -> list[str]:
     """Split "milk, eggs and bread" into items. An ambiguous line such as "shirt, blue" stays whole."""
+    reduced, restated_amounts = split_dual_measures(text)
+    if restated_amounts and len(_split_segments(reduced)) == 1:
+        return [text]  # The slash in "1 cup / 125 g flour" does not separate items.
     label, _, rest = text.partition(":")
     if rest and not any(map(str.isdigit, label)):  # "Dairy: milk, eggs"
         items = _split_segments(rest.strip())
@@ -48,12 +56,20 @@ def _split_segments(text: str) -> list[str]:
         return [text[start:end] for start, end in spans]
     parts: list[tuple[int, int]] = []
     scanners: list[LineScanner] = []
+    in_note = False
     for start, end in spans:
-        if parts and _is_description(text[start:end]):
+        # The note of a recipe line runs on until the next amount: "1 cup herbs, such as mint, dill and parsley".
+        if parts and (_is_description(text[start:end]) or (in_note and not _AMOUNT.match(text, start))):
             parts[-1] = (parts[-1][0], end)
+            in_note = in_note or (
+                bool(scanners[-1].factors) and is_preparation_note(text[start:end].casefold().split())
+            )
             continue
+        in_note = False
         scanner = scan_line(_BRACKETS.sub(" ", text[start:end]))
-        if parts and not (scanner.words or scanner.code):
+        if parts and scanners[-1].factors and all(is_modifier(word.key) for word in scanners[-1].words):
+            parts[-1], scanners[-1] = (parts[-1][0], end), scanner  # "2 boneless, skinless chicken breasts"
+        elif parts and not (scanner.words or scanner.code):
             parts[-1] = (parts[-1][0], end)  # "bolts M8x40, zinc-plated, 50 pieces"
         else:
             parts.append((start, end))
@@ -75,7 +91,7 @@ def _split_segments(text: str) -> list[str]:
 
 def _find_segment_spans(text: str) -> list[tuple[int, int]]:
     """Return (start, end) of each comma-separated part of *text*. A final "and" also separates parts."""
-    text = _BRACKETS.sub(lambda match: "x" * len(match[0]), text)  # Mask brackets, which never split.
+    text = _UNSPLITTABLE.sub(lambda match: "x" * len(match[0]), text)
     separators = list(_COMMA.finditer(text))
     last = _AND.search(text, separators[-1].end() if separators else 0)
     separators += [last] if last else []
@@ -91,10 +107,12 @@ def _is_description(part: str) -> bool:
     words = _BRACKETS.sub(" ", part).casefold().split() or [""]
     if _AMOUNT.match(part):
         return False
-    if words[0] in PREPARATION_WORDS:
-        return len(words) == 1 or words[1] in CONJUNCTIONS or words[0] in PREPARATION_PREPOSITIONS
+    words = words[1:] if words[0] in CONJUNCTIONS - OR and len(words) > 1 else words
     return (
-        words[0] in PREPARATION_ADVERBS
+        is_preparation_note(words)
+        or (words[0] in PREPARATION_WORDS and len(words) == 1)
+        or words[0] in _DESCRIPTION_STARTS
+        or words[0] in PREPARATION_ADVERBS
         or words[0] in REMARK_OPENERS
         or all(word.strip(".") in DESCRIPTORS or word.isdigit() for word in words)
     )

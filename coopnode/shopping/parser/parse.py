@@ -16,6 +16,7 @@ from fractions import Fraction
 from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.shopping.parser import free_text, remarks
+from coopnode.shopping.parser.dual_measures import split_dual_measures
 from coopnode.shopping.parser.lexicon import REQUEST_ENDINGS
 from coopnode.shopping.parser.line_scanner import LineScanner, QuantityFactor, scan_line
 from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
@@ -50,8 +51,10 @@ def _parse_item(text: str, line: str) -> ShoppingListLine:
         digits = line.replace(" ", "").replace("-", "")
         if is_valid_gtin(digits):
             return ShoppingListLine(raw=text, words="", code=digits)
+    line, restated_amounts = split_dual_measures(line)
     outside, inside = remarks.split_brackets(line)
     scanner = scan_line(outside)
+    scanner.notes += restated_amounts
     for bracketed in inside:
         factors = _parse_bracketed_factors(bracketed)
         if factors and _accepts_factors(scanner, factors):

@@ -7,17 +7,24 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise
 
 from coopnode.common import units
 from coopnode.shopping.parser import quantities
 from coopnode.shopping.parser.lexicon import (
+    APPROXIMATORS,
+    CONJUNCTIONS,
     CURRENCIES,
     DASHES,
+    DESCRIPTORS,
     EACH,
     FOR,
     OR,
     PER,
     PREPARATION_ADVERBS,
+    PREPARATION_MARKERS,
+    PREPARATION_PARTICIPLES,
+    PREPARATION_PREPOSITIONS,
     PREPARATION_WORDS,
     PRICE_PREFIXES,
     PURPOSES,
@@ -36,6 +43,30 @@ _REMARK_STARTS = frozenset().union(
     PREPARATION_WORDS,
     (phrase.split()[0] for phrase in PURPOSES),
 )
+_AFTER_PARTICIPLE = CONJUNCTIONS.union(
+    PREPARATION_PREPOSITIONS,
+    PREPARATION_ADVERBS,
+    REMARK_OPENERS,
+    (
+        "with",
+        "of",
+        "on",
+        "until",
+        "according",
+        "overnight",
+        "fine",
+        "thin",
+        "small",
+        "through",
+        "then",
+        "as",
+        "up",
+        "out",
+    ),
+)
+_MODIFIERS = PREPARATION_PARTICIPLES | PREPARATION_ADVERBS | DESCRIPTORS - {"orange"}
+_CITRUS_PARTS = frozenset({"zest", "juice", "rind", "saft", "abrieb", "schale", "zeste", "jus"})
+_CONSTRAINT_STARTS = PRICE_PREFIXES - FOR - APPROXIMATORS | {"without", "no", "ohne", "sans"}
 _BRACKETS = re.compile(r"(?<!\w)(?:\(([^()]*)\)|\[([^\[\]]*)\])")
 
 
@@ -45,7 +76,7 @@ def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) 
     if end > pos or pos == 0:
         return end
     if " ".join(keys[pos : pos + 2]) in PURPOSES:  # "Fett zum Braten"
-        return _find_clause_end(tokens, pos + 1)
+        return _find_note_end(tokens, keys, pos + 1)
     if (
         keys[pos] in FOR
         and pos + 3 == len(keys)
@@ -55,6 +86,10 @@ def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) 
         return len(keys)  # "grass seed for 50 m²"
     if keys[pos] in OR and pos + 1 < len(keys) and quantities.parse_numeral(keys[pos + 1]):  # "3 small eggs or 2 large"
         return len(keys)
+    if keys[pos] in PREPARATION_PARTICIPLES and keys[pos].endswith("ed") and keys[0][0].isnumeric():
+        is_note = pos + 1 == len(keys) or keys[pos + 1] in _AFTER_PARTICIPLE  # "4 carrots peeled and cut"
+        if is_note and _names_product(keys[:pos]):
+            return _find_note_end(tokens, keys, pos)
     return _find_comment_end(tokens, keys, pos)
 
 
@@ -103,9 +138,52 @@ def _find_comment_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int
         return pos
     if keys[first] in REMARK_OPENERS:
         return len(keys)
-    if keys[first] not in PREPARATION_ADVERBS and keys[first] not in PREPARATION_WORDS:
-        return pos
-    return _find_clause_end(tokens, first)
+    clause = keys[first : _find_clause_end(tokens, first)]
+    if not _names_product(keys[:pos]):
+        return pos  # "1 cup peeled, diced apples"
+    is_comment = (
+        clause[0] in PREPARATION_WORDS
+        or clause[0] in PREPARATION_ADVERBS
+        or clause[0] in OR
+        or is_preparation_note(clause)
+        or (clause[0] in APPROXIMATORS and keys[0][0].isnumeric() and keys[0] != "1")  # "2 onions, about 300 g"
+    )
+    return _find_note_end(tokens, keys, first) if is_comment else pos
+
+
+def is_modifier(key: str) -> bool:
+    """Return whether a word only describes a product: "large", "peeled", "boneless"."""
+    return key in _MODIFIERS or key.endswith("less")
+
+
+def _names_product(keys: Sequence[str]) -> bool:
+    return any(
+        key[0].isalpha() and not (is_modifier(key) or key in CONJUNCTIONS or units.find_unit(key)) for key in keys
+    )
+
+
+def is_preparation_note(keys: Sequence[str]) -> bool:
+    """Return whether a clause says what to do with the preceding item: "seeds removed", "skin on", "cut in half"."""
+    if not PREPARATION_MARKERS.isdisjoint(keys) or keys[0] in PREPARATION_PREPOSITIONS or keys[-1] in ("on", "off"):
+        return True
+    # In French, a participle follows its noun, so "persil haché" is an item.
+    if keys[-1] in PREPARATION_PARTICIPLES and (len(keys) == 1 or keys[-1].endswith(("ed", "torn", "beaten"))):
+        return True
+    if len(_CITRUS_PARTS.intersection(keys)) > 1:  # "zest and juice"
+        return True
+    return any(
+        (key in PREPARATION_PARTICIPLES or key.endswith("ed") or key in ("cut", "made"))
+        and following in _AFTER_PARTICIPLE
+        for key, following in pairwise(keys)
+    )
+
+
+def _find_note_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) -> int:
+    """Return the end of a preparation note: the next clause with an amount or exclusion, or the end of the line."""
+    end = _find_clause_end(tokens, pos)
+    while end < len(keys) and not (keys[end][0].isnumeric() or keys[end] in _CONSTRAINT_STARTS):
+        end = _find_clause_end(tokens, end)
+    return end
 
 
 def _find_clause_end(tokens: Sequence[ListToken], pos: int) -> int:

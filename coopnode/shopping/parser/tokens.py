@@ -19,8 +19,17 @@ from coopnode.shopping.parser.lexicon import BOXES, CURRENCIES
 NON_PURCHASE_UNITS = frozenset({"CMT", "MMT", "HUR"})
 """Units that give a product's size rather than a quantity: a 30 cm ruler, an 80 mm nail."""
 
-_SINGLE_LETTER_UNITS = {"A": "ampere", "T": "tbsp", "T.": "tbsp", "M": "size m", "c": "cup", "c.": "cup", "P.": "pack"}
-"""One-letter units whose meaning depends on letter case: "2 c" is two cups, but "2 C" is a battery size."""
+_SINGLE_LETTER_UNITS = {
+    "A": "ampere",
+    "T": "tbsp",
+    "Tb": "tbsp",
+    "T.": "tbsp",
+    "M": "size m",
+    "c": "cup",
+    "c.": "cup",
+    "P.": "pack",
+}
+"""Short units whose meaning depends on letter case: "2 c" is two cups, but "2 C" is a battery size."""
 MAX_TOKEN_CHARS = 40
 """Longer words are never quantities."""
 _NUMBER = r"[0-9]+(?:[.,'’][0-9]+)*(?:[-\u2013/][0-9]+(?:[.,/][0-9]+)?)?[¼½¾⅐-⅞]?|[¼½¾⅐-⅞]"

@@ -79,25 +79,27 @@ class ShoppingScenario:
         """Run a function in a read transaction."""
         return self.context.database.read(lambda tx: function(tx, CatalogReader(tx, self.context)))
 
+    @property
+    def matcher(self) -> ShoppingListMatcher:
+        """A matcher on the node's index."""
+        return ShoppingListMatcher(SearchService(self.indexer, self.context))
+
+    def match_line(self, line: ShoppingListLine, choice: LinePreference | None = None) -> LineMatch:
+        """Match a parsed list line."""
+        result: LineMatch = self.read(lambda tx, catalog: self.matcher.match_line(tx, catalog, line, choice))
+        return result
+
     def match_text(self, text: str) -> LineMatch:
         """Parse and match a free-text list line."""
         line = parse_line(text)
         assert line is not None
-        result: LineMatch = self.read(
-            lambda tx, catalog: ShoppingListMatcher(SearchService(self.indexer, self.context)).match_line(
-                tx, catalog, line
-            )
-        )
-        return result
+        return self.match_line(line)
 
     def match(
         self, words: str, wanted: LineQuantity | None = None, choice: LinePreference | None = None, **line: Any
     ) -> LineMatch:
         """Match a structured list line."""
-        matcher = ShoppingListMatcher(SearchService(self.indexer, self.context))
-        list_line = ShoppingListLine(words, words, wanted, **line)
-        result: LineMatch = self.read(lambda tx, catalog: matcher.match_line(tx, catalog, list_line, choice))
-        return result
+        return self.match_line(ShoppingListLine(words, words, wanted, **line), choice)
 
 
 def create_default_coop(path: Path) -> LocalCoop:

@@ -1,63 +1,69 @@
-"""Tests for ranking search hits against a list line, and for match confidence."""
+"""Tests for checking listings against a list line, ranking them, and match confidence."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from typing import Any
 
 import pytest
 
-from coopnode.catalog.search import ranking
-from coopnode.shopping import match_scoring
-from coopnode.shopping.match_scoring import MatchCandidate, MatchScore, score_hits
+from coopnode.shopping.match_scoring import MatchScore, rank_listings, score_listing
 
 
-def make_hit(title: str, *category: str, points: int = 10_000, **fields: str) -> MatchCandidate:
-    return MatchCandidate({"title": title, "category": list(category), **fields}, points)
-
-
-def ranked_titles(hits: list[MatchCandidate], results: list[MatchScore]) -> list[str]:
-    return [hits[result.hit_index].listing["title"] for result in results]
-
-
-APPLES = [
-    make_hit("Apple juice", "Drinks", points=12_000),
-    *(make_hit(f"Apples {name}", "Fruit", points=11_000) for name in ("Elstar", "Boskoop", "Topaz")),
-]
-
-
-def _use_unknown_words(title: str) -> str:
-    return title.replace("Apple", "Tamarillo").replace("juice", "nectar")
-
-
-def test_hits_in_majority_category_rank_first() -> None:
-    assert ranked_titles(APPLES, score_hits("apples", APPLES))[-1] == "Apple juice"
-
-
-def test_outlier_wins_without_category_bonus(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(match_scoring, "CATEGORY_WEIGHT", 0)
-    # The synonym data knows that apple juice is not apples, so use words that it does not know.
-    hits = [
-        replace(candidate, listing={**candidate.listing, "title": _use_unknown_words(candidate.listing["title"])})
-        for candidate in APPLES
-    ]
-    assert ranked_titles(hits, score_hits("tamarillos", hits))[0] == "Tamarillo nectar"
-
-
-def test_product_code_match_ranks_first() -> None:
-    (first, second) = score_hits(
-        "4711 soap", [make_hit("Soap"), make_hit("Brush", points=ranking.CODE_MATCH_SCORE + 1)]
-    )
-    assert (first.hit_index, first.by_code, first.confidence) == (1, True, 100)
-    assert not second.by_code
-
-
-def test_ordinary_word_used_as_sku_is_not_a_code_match() -> None:
-    (result,) = score_hits("coffee", [make_hit("Filter coffee machine", points=ranking.CODE_MATCH_SCORE + 9_000)])
-    assert not result.by_code
+def score_title(text: str, title: str, /, **fields: Any) -> MatchScore:
+    return score_listing([text], {"title": title, **fields})
 
 
 @pytest.mark.parametrize(
-    ("line", "title", "unmatched"),
+    ("text", "right", "wrong", "language"),
+    [
+        ("Norvik drill D18 with battery", "Norvik drill D18 with battery", "Battery for Norvik drill D18", "en"),
+        ("battery for Norvik drill D18", "Battery for Norvik drill D18", "Norvik drill D18 with battery", "en"),
+        ("Norvik drill", "Norvik drill D18 + battery", "Norvik drill battery", "en"),
+        ("drill with battery", "Drill incl. battery", "Drill", "en"),
+        ("drill with battery", "Drill with battery", "Drill without battery", "en"),
+        ("case for Norvik phone", "Norvik phone case", "Case for Acme phone", "en"),
+        ("Lampe mit Akku", "Lampe mit Akku", "Akku für Lampe", "de"),
+        ("perceuse avec batterie", "Perceuse avec batterie", "Batterie pour perceuse", "fr"),
+        ("Norvik Pro tool set", "Norvik Pro tool set", "Norvik Pro tool bag", "en"),
+        ("Acme drill", "Acme drill", "Norvik drill", "en"),
+        ("phone S24+", "Phone S24 Plus", "Phone S24", "en"),
+        ("phone S24", "Phone S24", "Phone S24+", "en"),
+        ("drill D18", "Drill D-18", "Drill D180", "en"),
+        ("adapter VGA to HDMI", "VGA to HDMI adapter", "Adapter HDMI to VGA", "en"),
+        ("Adapter USB-C auf USB-A", "Adapter USB-C auf USB-A", "Adapter USB-A auf USB-C", "de"),
+        ("adapter USB-C to Lightning", "USB-C to Lightning adapter", "Lightning to USB-C adapter", "en"),
+        ("USB-A cable", "USB-A cable", "USB-C cable", "en"),
+        ("shirt size L", "Shirt, size L", "Shirt, size S", "en"),
+        ("milk chocolate", "Milk chocolate", "Chocolate milk", "en"),
+        ('ball valve 2"', "Ball valve brass 2 in.", 'Ball valve brass 1/2"', "en"),
+        ('ball valve 1/2"', 'Ball valve 0.5"', 'Ball valve 2-1/2"', "en"),
+        ("Spiralbohrer 5 mm", "Spiralbohrer HSS 5,0 mm", "Spiralbohrer HSS 2,5 mm", "de"),
+        ("7 inch angle grinder", "Angle grinder 7 in. 15 Amp", "Angle grinder 5 in. 7 Amp", "en"),
+        ("M8x50 bolt", "Bolt M8 x 50 mm", "Bolt M8 x 40, box of 50", "en"),
+        ("screws 4x40", "Screws 4 x 40 mm", "Screws 40 x 4 mm", "en"),
+        ("chocolate without nuts", "Chocolate, dark", "Chocolate with nuts", "en"),
+        ("chocolate -nuts", "Nut-free chocolate", "Hazelnut chocolate", "en"),
+        ("Schokolade ohne Nüsse", "Schokolade", "Schokolade mit Haselnüssen", "de"),
+        ("chocolat sans noisettes", "Chocolat noir", "Chocolat aux noisettes", "fr"),
+        ("gluten-free bread", "Bread without gluten", "Bread", "en"),
+        ("sugar", "Sugar", "Cola without sugar", "en"),
+        ("oat milk", "Oat drink", "Whole milk", "en"),
+        ("milk", "Vollmilch", "Hafermilch", "de"),
+        ("bread", "Rye bread", "Bread knife", "en"),
+        ("pain", "Pain complet", "Couteau à pain", "fr"),
+        ("red shirt", "Shirt, cotton", "Shirt, blue", "en"),
+        ("fresh salmon", "Salmon", "Smoked salmon", "en"),
+    ],
+)
+def test_only_the_requested_product_is_plausible(text: str, right: str, wrong: str, language: str) -> None:
+    assert score_title(text, right, language=language).is_plausible
+    score = score_title(text, wrong, language=language)
+    assert not score.is_plausible
+    assert score.confidence < 40
+
+
+@pytest.mark.parametrize(
+    ("line", "title", "missing"),
     [
         ("wheat flour", "Flour, wheat, 1 kg", ()),
         ("brocolli", "Broccoli", ()),
@@ -65,76 +71,45 @@ def test_ordinary_word_used_as_sku_is_not_a_code_match() -> None:
         ("popcorn", "Pop corn, salted", ()),
         ("Mehl", "Weizenmehl", ()),
         ("oat milk", "Milk", ("oat",)),
-        ("M8x40 bolt", "Bolt M8 x 40 mm, box of 50", ()),
-        ("M8x50 bolt", "Bolt M8 x 40 mm, box of 50", ("m8x50",)),
-        ("bolt m8 x 4", "Bolt M8x40", ("4", "m8x4")),
-        ("lamp 9 W", "Lamp 4 W", ("9",)),
+        ("lamp 9 W", "Lamp 4 W", ("9 w",)),
+        ("chocolate without nuts", "Chocolate", ("-nuts",)),
     ],
 )
-def test_unmatched_words_are_reported(line: str, title: str, unmatched: tuple[str, ...]) -> None:
-    (result,) = score_hits(line, [make_hit(title)])
-    assert result.missing_words == unmatched
+def test_missing_words_are_reported(line: str, title: str, missing: tuple[str, ...]) -> None:
+    assert score_title(line, title).comparison.missing_words == missing
+
+
+def test_unknown_word_only_lowers_confidence() -> None:
+    known, unknown = score_title("walnuts", "Walnuts 200 g"), score_title("zorbled walnuts", "Walnuts 200 g")
+    assert unknown.is_plausible
+    assert unknown.confidence < known.confidence
 
 
 def test_words_match_brand_tags_text_and_attributes() -> None:
-    lamp = MatchCandidate(
-        {"title": "Lamp", "brand": "Lumora", "tags": ["warm"], "text": "For ceilings.", "attributes": {"Base": "E27"}},
-        9_000,
-    )
-    assert score_hits("lumora lamp warm ceiling e27", [lamp])[0].missing_words == ()
+    fields = {"brand": "Lumora", "tags": ["warm"], "text": "For ceilings.", "attributes": {"Base": "E27"}}
+    assert score_title("lumora warm ceiling lamp e27", "Lamp", **fields).comparison.missing_words == ()
 
 
-def test_fuzzy_match_has_low_confidence() -> None:
-    (fuzzy,) = score_hits("aspirin", [make_hit("Spirit level, 60 cm", points=2_400)])
-    (exact,) = score_hits("spirit level", [make_hit("Spirit level, 60 cm", points=15_000)])
-    assert fuzzy.confidence < 40 < 90 < exact.confidence
+def test_other_fields_cannot_overrule_the_size_in_the_title() -> None:
+    assert not score_title('valve 2"', 'Valve 1/2"', tags=['2"'], text='Also available in 2".').is_plausible
 
 
-def test_no_hits_give_no_results() -> None:
-    assert score_hits("unicorn", []) == []
+def test_product_code_must_contain_a_digit() -> None:
+    assert score_title("KT-4711", "Brush", sku="kt4711").confidence == 100
+    assert not score_title("coffee", "Filter coffee machine", sku="coffee").by_code
 
 
-def score_title(text: str, title: str) -> MatchScore:
-    (result,) = score_hits(text, [make_hit(title)])
-    return result
+def test_synonym_is_reported() -> None:
+    score = score_title("bread rolls", "Brötchen")
+    assert score.is_plausible
+    assert score.comparison.synonyms == ("Brötchen",)
 
 
-def test_synonym_match_is_reported_with_lower_confidence() -> None:
-    same, other = score_title("bread rolls", "Bread rolls"), score_title("bread rolls", "Brötchen")
-    assert (same.synonyms, other.synonyms) == ((), ("Brötchen",))
-    assert other.is_confident
-    assert 80 <= other.confidence < same.confidence
-
-
-@pytest.mark.parametrize(
-    ("text", "title"),
-    [
-        *(
-            ("milk", "Hafermilch"),
-            ("oat milk", "Whole milk"),
-            ("Olivenöl", "Engine oil 5W-30"),
-            ("bread", "Bread knife"),
-        ),
-        *(("pain", "Couteau à pain"), ("radishes", "Radish seeds"), ("strawberries", "Strawberry yoghurt")),
-    ],
-)
-def test_different_product_containing_word_is_not_confident(text: str, title: str) -> None:
-    assert not score_title(text, title).is_confident
-
-
-@pytest.mark.parametrize(
-    ("text", "title", "is_acceptable"),
-    [
-        ("organic carrots", "Möhren", True),
-        ("red shirt", "Shirt, cotton", True),
-        ("red shirt", "Shirt, blue", False),
-        ("fresh salmon", "Smoked salmon", False),
-        ("gluten-free bread", "Bread", False),
-        ("oat milk", "Milk", False),
-        ("organic", "Milk", False),
-    ],
-)
-def test_unstated_attribute_is_acceptable_unless_contradicted(text: str, title: str, is_acceptable: bool) -> None:
-    result = score_title(text, title)
-    assert result.missing_words
-    assert result.is_attribute_unstated is is_acceptable
+def test_plain_product_and_common_category_rank_first() -> None:
+    listings = [
+        {"title": "Tamarillo nectar", "category": ["Drinks"]},
+        {"title": "Sugared tamarillos", "category": ["Candy"]},
+        {"title": "Andean tamarillos", "category": ["Fruit"]},
+        {"title": "Tamarillos", "category": ["Fruit"]},
+    ]
+    assert [index for index, _ in rank_listings(["tamarillos"], listings)] == [3, 2, 1, 0]

@@ -10,7 +10,7 @@ from tests.unit.shopping.corpus import SynonymCase, load_synonym_cases
 
 KNOWN_FAILURES = {
     "synonyms_1.tsv": set[str](),
-    "synonyms_2.tsv": {"500 ml crème liquide"},
+    "synonyms_2.tsv": set[str](),
     "synonyms_3.tsv": {"red grapes"},
 }
 """Lines that match incorrectly. Each corpus was written before its lines were first tried."""

@@ -1,0 +1,195 @@
+"""Grammatical analysis of a product title or shopping list line: its head noun and the role of every word.
+
+The head noun names the product. It comes last in English and German ("bread knife") and first in French ("couteau à
+pain"). Prepositions start a complement, which tells "drill with battery" from "battery for drill".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import lru_cache
+from itertools import groupby
+
+from coopnode.catalog.search import tokenizer
+from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
+from coopnode.catalog.search.synonyms import STOP_WORDS, ConceptPhrase, load_thesaurus
+
+MAX_WORDS = 40
+"""Further words are ignored, which bounds the cost of comparing two texts."""
+
+
+class WordRole(Enum):
+    """The part of a product's name in which a word stands."""
+
+    MAIN = auto()
+    DETAIL = auto()
+    """After a comma, dash or bracket."""
+    WITH = auto()
+    FOR = auto()
+    WITHOUT = auto()
+    FREE = auto()
+    """The "gluten" of "gluten-free"."""
+
+
+_PREPOSITIONS = {
+    word: role
+    for role, words in (
+        (WordRole.WITH, "with mit avec incl including includes inkl inklusive"),
+        (WordRole.FOR, "for fur fuer pour fits compatible passend kompatibel"),
+        (WordRole.WITHOUT, "without ohne sans no excluding kein keine"),
+        (WordRole.DETAIL, "in im aus from"),
+    )
+    for word in words.split()
+}
+_DIRECTION_WORDS = frozenset({"to", "auf", "zu", "nach", "vers"})
+_IGNORED_WORDS = STOP_WORDS | _DIRECTION_WORDS | {"x"}
+_ACCESSORIES = frozenset(
+    tokenizer.tokenize(
+        "adapter attachment bag battery blade box bracket cable cartridge case charger cover filter holder kit lid"
+        " mount protector rack refill set sleeve stand strap chips dip dressing extract flakes jelly juice mix paste"
+        " powder sauce seasoning seeds syrup Akku Deckel Halter Halterung Hülle Koffer Ladegerät Tasche batterie"
+        " chargeur coque couvercle étui housse support"
+    )
+)
+"""Nouns that make a different product of what they follow, whether or not the thesaurus has them."""
+_REWRITES = tuple(
+    (re.compile(pattern), replacement)
+    for pattern, replacement in (
+        (r"(?<=\d)x(?=\d)", " x "),
+        (r"\b([a-z])-(?=\d)", r"\1"),
+        (r"\b[dl]'", "de "),
+        (r"(?<=\d) plus\b", "+"),
+        (r" \+ |\bw/(?!o\b)", " with "),
+        (r"\bw/o\b", " without "),
+        (r" ?(?:->|→) ?", " to "),
+        (r"(?<!\S)-(?=[^\W\d]{3})", " without "),
+        (r"\b(?:compatible with|kompatibel mit|compatible avec)\b", " for "),
+        (r"\bno\.? ?(?=\d)", ""),
+        (r"\b([^\W\d]{3,})(?:[ -]free\b(?![ -](?:range|standing|run))|frei(?:e[rsnm]?)?\b)", r"\1 free"),
+    )
+)
+_CLAUSE_BREAK = re.compile(r",(?!\d)|(?<!\d),|[;:()\[\]|]| [-\u2013\u2014] ")
+
+
+@dataclass(frozen=True, slots=True)
+class ProductWord:
+    """A normalized word, model number or size."""
+
+    text: str
+    """For a size, its canonical token, such as `50.8mm`."""
+    role: WordRole
+    phrase: ConceptPhrase
+    """The thesaurus phrase that the word is part of."""
+    number: str = ""
+    """For a size, its number before unit conversion."""
+    label: str = ""
+    """For a size, the text that it was read from. Sizes of one dimension such as "4 x 40" share it."""
+
+    @property
+    def is_identifier(self) -> bool:
+        """Whether it is a size, model number or letter, as in "USB-C", which must match exactly."""
+        is_letter = len(self.text) == 1 and self.text.isascii()
+        return is_letter or self.text.endswith("+") or any(map(str.isdigit, self.text))
+
+    @property
+    def is_noun(self) -> bool:
+        """Whether it is known to name a kind of product."""
+        return self.text in _ACCESSORIES or (bool(self.phrase.names) and not self.phrase.is_qualifier)
+
+
+@dataclass(frozen=True, slots=True)
+class ProductText:
+    """The words of a product's name, without stop words."""
+
+    words: tuple[ProductWord, ...]
+    head: int | None
+    """Index of the last known noun of the main part (the first in French), or else of its last ordinary word."""
+    directions: frozenset[tuple[str, str]]
+    """The pairs of "VGA to HDMI"."""
+    is_head_first: bool
+
+    @property
+    def head_concepts(self) -> frozenset[int]:
+        """The thesaurus concepts of the head noun. Empty if it is unknown."""
+        return frozenset() if self.head is None else self.words[self.head].phrase.concepts
+
+
+@lru_cache(maxsize=4_096)
+def analyze_text(text: str, language: str | None = None) -> ProductText:
+    """Analyze a title in its *language* ("" if unknown), or a shopping list line in any language (None)."""
+    folded = tokenizer.fold_text(text)
+    for pattern, replacement in _REWRITES:
+        folded = pattern.sub(replacement, folded)
+    tokens = list(_iter_tokens(folded))[:MAX_WORDS]
+    words = _build_words(tokens, language)
+    if language and not any(word.phrase.names for word in words):  # Some listings declare the wrong language.
+        words = _build_words(tokens, "")
+    texts = [chunk.strip(",;()").replace("-", "") for chunk in folded.split()]
+    directions = frozenset(
+        (before, after)
+        for before, word, after in zip(texts, texts[1:], texts[2:], strict=False)
+        if word in _DIRECTION_WORDS and before != after
+    )
+    main = [index for index, word in enumerate(words) if word.role is WordRole.MAIN and not word.is_identifier]
+    nouns = [index for index in main if words[index].is_noun]
+    languages = {name.language for index in nouns for name in words[index].phrase.names}
+    is_head_first = language == "fr" or (not language and "fr" in languages and _is_french(words, nouns))
+    candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
+    head = candidates[0 if is_head_first else -1] if candidates else None
+    return ProductText(tuple(words), head, directions, is_head_first)
+
+
+def _is_french(words: Sequence[ProductWord], nouns: Sequence[int]) -> bool:
+    return any({name.language for name in words[index].phrase.names} == {"fr"} for index in nouns)
+
+
+def _iter_tokens(folded: str) -> Iterator[ProductWord]:
+    """Yield the tokens of a text with their roles, including stop words but not prepositions."""
+    has_main = False
+    for clause in _CLAUSE_BREAK.split(folded):
+        tokens = list(_split_clause(clause))
+        role = WordRole.DETAIL if has_main else WordRole.MAIN
+        for index, (text, number, label) in enumerate(tokens):
+            following = [token[0] for token in tokens[index + 1 : index + 3]]
+            if text in _PREPOSITIONS and following and (has_main or _PREPOSITIONS[text] is not WordRole.DETAIL):
+                role = _PREPOSITIONS[text]
+            elif following[:1] == ["free"] and following[1:] not in (["range"], ["standing"]) and not number:
+                yield ProductWord(text, WordRole.FREE, ConceptPhrase((text,)))
+            elif text != "free" or index == 0 or following[:1] == ["range"]:
+                # In upper case, the letter of "USB-A" or "size L" is not taken for a stop word.
+                is_letter = text in ("d", "l", "s") or (text == "a" and (not following or "-a " in clause))
+                yield ProductWord(text.upper() if is_letter else text, role, ConceptPhrase((text,)), number, label)
+                # An adjective before a comma does not end the main part: "large, ripe tomatoes".
+                has_main = has_main or (role is WordRole.MAIN and not _is_adjective(text))
+                if not has_main and role is WordRole.WITHOUT:  # "no sugar muesli"
+                    role = WordRole.MAIN
+
+
+def _is_adjective(text: str) -> bool:
+    return text.endswith("less") or all(phrase.is_qualifier for phrase in load_thesaurus().segment((text,)))
+
+
+def _split_clause(clause: str) -> Iterator[tuple[str, str, str]]:
+    """Yield (token, number, label), where the last two are empty unless the token is a size."""
+    position = 0
+    for match in SIZES_PATTERN.finditer(clause):
+        yield from ((token, "", "") for token in tokenizer.tokenize(clause[position : match.start()]))
+        label = ("x " if clause.endswith(" x ", 0, match.start()) else "") + match[0].strip()
+        yield from ((token, number, label) for token, number in read_sizes(match[0]))
+        position = match.end()
+    yield from ((token, "", "") for token in tokenizer.tokenize(clause[position:]))
+
+
+def _build_words(tokens: Sequence[ProductWord], language: str | None) -> list[ProductWord]:
+    """Look up each run of words in the thesaurus, which also splits German compounds."""
+    words: list[ProductWord] = []
+    for (role, is_size), group in groupby(tokens, key=lambda token: (token.role, bool(token.number))):
+        if is_size:
+            words += group
+            continue
+        for phrase in load_thesaurus().segment([token.text for token in group], language):
+            words += (ProductWord(text, role, phrase) for text in phrase.words if text not in _IGNORED_WORDS)
+    return words
