@@ -28,6 +28,7 @@ from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
+from coopnode.inventory import periodic_tasks as inventory_tasks
 from coopnode.node import registry, upgrade_backup
 from coopnode.node.succession import handover
 from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
@@ -55,6 +56,7 @@ class LocalRpcClient:
             self._context = handover.complete_handover(self._context)
             # As at node startup: publish pending changes now if no peer needs to be consulted.
             self._context.mark_announced(self._context.write(self._context.process_pending))
+            inventory_tasks.catch_up(self._context)
         except BaseException:
             self.close()
             raise

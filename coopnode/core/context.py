@@ -52,6 +52,8 @@ P = ParamSpec("P")
 T = TypeVar("T")
 LAST_VERSION_KEY = "last_software_version"
 """Key in `meta`: the software version that last opened this data directory."""
+PUBLISHING_PAUSED_KEY = "publishing_paused"
+"""Key in `meta`: set while a change that takes several transactions is being queued, so that none of it is published."""
 DAY_MS = 24 * 3600 * 1000
 NO_MESSAGING_FIELDS: Mapping[str, Any] = {"relays": []}
 """Messaging fields in the published contact details of a node that accepts no direct messages."""
@@ -347,6 +349,8 @@ class NodeContext:
         if self.publisher.phase is not PublisherPhase.READY or self.membership is None:
             return post_commit
         if not self.publisher.can_sign(tx, self.membership):
+            return post_commit
+        if tx.meta.get(PUBLISHING_PAUSED_KEY) is not None:
             return post_commit
         if self.publisher.get_own_head(tx) is None and not tx.pending_edits.get(PROFILE, PROFILE_KEY)[0]:
             # Every member publishes its profile first, so having no head for a member always means that data is

@@ -15,6 +15,7 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.tables.inventory import InventoryFilter
 
 
 def publish_records(
@@ -63,6 +64,16 @@ def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
         if collection == LISTING:
             for key, value in changes.items():
                 added_count += (value is not None) - (tx.catalogs.get(stream, collection, key) is not None)
+    _check_listing_count(context, listing_count, added_count)
+
+
+def check_listing_growth(tx: Transaction, context: NodeContext, added_count: int) -> None:
+    """Raise InvalidInputError if this many more listings would exceed this member's quota."""
+    if context.config.max_listings:
+        _check_listing_count(context, tx.inventory.count(InventoryFilter(is_published=True)), added_count)
+
+
+def _check_listing_count(context: NodeContext, listing_count: int, added_count: int) -> None:
     if added_count > 0 and listing_count + added_count > context.config.max_listings:
         raise InvalidInputError(
             "This would bring you to {listing_count} products, but your host allows {limit}. Ask your host for "

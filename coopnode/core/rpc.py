@@ -67,6 +67,8 @@ def _validate_storable(arguments: object) -> None:
     stack: list[Any] = [arguments]
     while stack:
         value = stack.pop()
+        if type(value) is bytes:  # first, because an import has millions
+            continue
         if isinstance(value, msgspec.Struct):
             stack += msgspec.structs.astuple(value)
         elif isinstance(value, dict):

@@ -166,6 +166,35 @@ class StockBatchResult(ApiResponse, frozen=True, kw_only=True):
     levels: list[StockLevel]
 
 
+class ImportInput(AdminInput, frozen=True, kw_only=True):
+    """A product file in any supported text format, such as CSV."""
+
+    content: str
+    complete: Annotated[bool, describe_field("The file is the complete range: withdraw the other products.")] = False
+    dry_run: Annotated[bool, describe_field("Only report what would change.")] = False
+    ignored_columns: Annotated[tuple[str, ...], describe_field("Unread columns that need no confirmation.")] = ()
+    confirm: Annotated[bool, describe_field("Import despite warnings, instead of failing with status 409.")] = False
+
+
+class ImportResult(ApiResponse, frozen=True, kw_only=True):
+    """What an import did, in numbers of products, and what it ignored."""
+
+    created: int
+    changed: int
+    withdrawn: int
+    unchanged: int
+    unknown_skus: Annotated[int, describe_field("Skipped: the product does not exist and its row has no title.")]
+    unread_columns: list[str]
+    warnings: Annotated[list[str], describe_field("Unread columns that look important, and implausible changes.")]
+
+
+class UndoneImport(ApiResponse, frozen=True, kw_only=True):
+    """The import that was undone."""
+
+    file_name: str
+    imported_at_ms: int
+
+
 # Orders
 
 

@@ -164,6 +164,7 @@ def queue_removal(tx: Transaction, context: NodeContext, skus: Collection[str]) 
     stock_keys = {stock_key for stock_key in all_stock_keys if stock_key.partition(b"\0")[0] in keys}
     for key in keys:
         tx.inventory.delete_unpublished(key)
+    tx.imports.delete_schedules(keys)
     tx.pending_edits.add([*((LISTING, key, None) for key in keys), *((STOCK, key, None) for key in stock_keys)])
 
 

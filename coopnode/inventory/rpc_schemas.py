@@ -7,11 +7,13 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
 from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
+
+MAX_REPORTED_BAD_ROWS = 100
 
 # Listings and stock
 
@@ -206,7 +208,7 @@ class LookUpBarcode(RpcRequest[BarcodeSuggestion], tag="stock.lookup"):
 
 # Imports and exports
 
-ListingChangeKind = Literal["new", "changed", "missing"]
+ListingChangeKind = Literal["new", "changed", "withdrawn", "missing"]
 """How an import affects a listing. "missing" means that it is published but not in the imported file."""
 
 
@@ -224,16 +226,74 @@ class ListingChange(Struct, omit_defaults=True):
     quantity_before: str | None = None
 
 
-class ImportPreview(Struct):
-    """How many listings are new, changed, unchanged or missing in an import, with examples."""
+class ImportReport(Struct):
+    """What was read from a file: row counts, the first invalid rows and the columns that were not used."""
 
+    imported: int = 0
+    skipped: int = 0
+    """Includes rows that withdraw a product."""
+    invalid: int = 0
+    bad_rows: list[Message] = []
+    unread_columns: list[str] = []
+
+    def add_bad_row(self, message: Message) -> None:
+        """Count a bad row and keep its message, up to the limit."""
+        self.invalid += 1
+        if len(self.bad_rows) < MAX_REPORTED_BAD_ROWS:
+            self.bad_rows.append(message)
+
+
+class ImportPreview(Struct):
+    """What an import does, as numbers of products, with examples."""
+
+    new: int = 0
+    """Created, or put back on sale after an import had withdrawn them."""
+    changed: int = 0
+    withdrawn: int = 0
+    unchanged: int = 0
+    missing: int = 0
+    """On sale but not in the file, and kept."""
+    scheduled: int = 0
+    """With a price that will begin or end later."""
+    unknown_skus: int = 0
+    """Skipped, because the product does not exist and the file has no title for it."""
+    unknown_examples: list[str] = []
+    differences: list[ListingChange] = []
+    warnings: list[Message] = []
+    """Implausible changes, which the seller should confirm."""
+    published_records: int = 0
+    plan_id: str = ""
+
+
+class ImportStarted(Struct):
+    """The node's time and, if the file is known to change nothing, the result of importing it."""
+
+    now_ms: int
+    report: ImportReport | None = None
+    preview: ImportPreview | None = None
+
+
+class LastImport(Struct):
+    """The last import that changed anything."""
+
+    file_name: str
+    imported_at_ms: int
     new: int
     changed: int
-    unchanged: int
-    missing: int
-    unknown_skus: int
-    """The number of stock records that would be skipped because no listing has their SKU."""
-    differences: list[ListingChange]
+    withdrawn: int
+    is_undone: bool = False
+    kept: int = 0
+    """The number of listings and stock levels in which the undo kept a later sale or edit."""
+
+
+class ImportStatus(Struct):
+    """How far an import or its undo has been applied."""
+
+    publication: PublicationStatus | None
+    """None while batches remain."""
+    remaining_batches: int
+    last: LastImport | None
+    can_undo: bool
 
 
 class ImportProgress(Struct):
@@ -247,7 +307,7 @@ class ImportPublished(PublishResult):
 
     published_records: int
     unknown_skus: int
-    """The number of stock records that were skipped because no listing has their SKU."""
+    """The number of products that were skipped because they do not exist and have no title in the file."""
 
 
 class ExportedFile(Struct):
@@ -258,38 +318,63 @@ class ExportedFile(Struct):
     listing_count: int
 
 
-class BeginImport(RpcRequest[ImportProgress], tag="import.begin"):
-    """Start staging a new import, discarding any unfinished one."""
+class BeginImport(RpcRequest[ImportStarted], tag="import.begin"):
+    """Start staging a new import, discarding any uncommitted one."""
+
+    is_long_running = True
+    fingerprint: bytes = b""
+    """A hash of the file and the options, by which an unchanged file is recognized."""
 
 
 class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
-    """Validate catalog records and add them to the unpublished import in progress."""
+    """Add listing patches and stock records to the unpublished import in progress."""
 
     is_long_running = True
     rows: Sequence[tuple[str, bytes, bytes | None]]
     """(collection, key, encoded value). Not structs, because an import can have millions."""
 
 
-class KeepUneditedRecords(RpcRequest[ImportProgress], tag="import.keep_unedited"):
-    """Undo the pending import's changes to products that were exported and imported again without edits.
-
-    Otherwise these products would lose the fields that the export format omits.
-    """
+class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
+    """Compare the staged import with the inventory, and prepare it for `CommitImport`."""
 
     is_long_running = True
-    format_name: str
+    format_name: str = ""
+    is_complete: bool = False
+    """Withdraw the products that the import lacks, except those of feeds."""
 
 
-class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
-    """Compare the staged import with the published catalog."""
+class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):
+    """Accept a previewed import. Call `ContinueImport` while batches remain, or the node does so by itself."""
+
+    is_long_running = True
+    plan_id: str
+    file_name: str
+    report: ImportReport
+    fingerprint: bytes
+
+
+class ContinueImport(RpcRequest[ImportStatus], tag="import.continue"):
+    """Apply the next batch of a committed import or undo. The last one publishes all changes at once."""
 
     is_long_running = True
 
 
 class FinishImport(RpcRequest[ImportPublished], tag="import.finish"):
-    """Publish the staged import atomically."""
+    """Publish the staged import in one transaction, without a preview. It cannot be undone."""
 
     is_long_running = True
+
+
+class GetLastImport(RpcRequest[ImportStatus], tag="import.last"):
+    """Get the last import that changed anything."""
+
+
+class UndoImport(RpcRequest[ImportStatus], tag="import.undo"):
+    """Reverse the last import, keeping later sales and edits. Call `ContinueImport` while batches remain."""
+
+    is_long_running = True
+    imported_at_ms: int | None = None
+    """Fail unless this is the time of the last import."""
 
 
 class ExportInventory(RpcRequest[ExportedFile], tag="stock.export"):

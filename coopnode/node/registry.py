@@ -32,7 +32,6 @@ with lazy_imports():
     from coopnode.inventory.exporters import operations as export_operations
     from coopnode.inventory.feeds import operations as feed_operations
     from coopnode.inventory.importers import operations as import_operations
-    from coopnode.inventory.importers import reimport_protection
     from coopnode.moderation import decisions as moderation_decisions
     from coopnode.moderation import reports as listing_reports
     from coopnode.node import operations as node_operations
@@ -69,7 +68,7 @@ _OPERATION_MODULES = {
     "group_buy": (group_buy_operations,),
     "guest": (guest_operations, room_guests),
     "guide": (guide_pages,),
-    "import": (import_operations, reimport_protection),
+    "import": (import_operations,),
     "invoice": (invoice_operations,),
     "key": (keys,),
     "legal": (legal_operations,),

@@ -31,6 +31,7 @@ from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.inventory import image_gc
+from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
 from coopnode.node.map_servers import Geocoder
@@ -159,6 +160,7 @@ class NodeRuntime:
         await self.reachability.start()
         self._is_running = True
         for name, work in (
+            ("inventory", partial(run_inventory_tasks, self)),  # first, so that no order gets an expired price
             ("batches", self._run_ingest_loop),
             ("tick", self._run_tick_loop),
             ("throttle", self.throttle.run),

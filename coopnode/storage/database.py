@@ -27,6 +27,7 @@ from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.storage.tables.feeds import FeedTable
 from coopnode.storage.tables.goal_rooms import GoalRoomTable
 from coopnode.storage.tables.gossip_items import GossipItemTable
+from coopnode.storage.tables.imports import ImportTable
 from coopnode.storage.tables.inventory import InventoryTable
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
 from coopnode.storage.tables.legal_texts import LegalTextTable
@@ -104,6 +105,7 @@ class Transaction:
     places: PlaceTable
     pending_edits: PendingEditTable
     inventory: InventoryTable
+    imports: ImportTable
     users: UserTable
     sessions: SessionTable
     audit_log: AuditLogTable
@@ -298,6 +300,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         PlaceTable(connection),
         PendingEditTable(connection),
         InventoryTable(connection),
+        ImportTable(connection),
         UserTable(connection),
         SessionTable(connection),
         AuditLogTable(connection),

@@ -143,7 +143,7 @@ CREATE TABLE pending_edits (
     PRIMARY KEY (collection, key_hash)
 ) STRICT, WITHOUT ROWID;
 
--- An import in progress. Its rows move to pending_edits atomically.
+-- An import in progress. A listing's value may be a patch; see inventory.importers.patches.
 CREATE TABLE draft_edits (
     collection TEXT NOT NULL,
     key_hash BLOB NOT NULL,
@@ -309,21 +309,36 @@ CREATE TABLE inventory_index (
 -- One index for each sort order. Each holds all columns, so that no filter has to look up rows in the table.
 CREATE INDEX inventory_by_title ON inventory_index (
     sort_title, sku, has_listing, is_published, quantity_milli, currency, price_minor, category, search_text
-);
+) WHERE has_listing = 1;
 CREATE INDEX inventory_by_price ON inventory_index (
     currency, price_minor, sku, has_listing, is_published, quantity_milli, category, search_text, sort_title
-);
+) WHERE has_listing = 1;
 CREATE INDEX inventory_by_quantity ON inventory_index (
     quantity_milli, sku, has_listing, is_published, currency, price_minor, category, search_text, sort_title
-);
+) WHERE has_listing = 1;
 CREATE INDEX inventory_by_category ON inventory_index (category);
 CREATE INDEX inventory_by_variant ON inventory_index (variant_of) WHERE variant_of <> '';
 
 -- Listings that the member has taken out of the catalog, or not put in yet.
 CREATE TABLE unpublished_listings (
     key BLOB PRIMARY KEY,
-    value BLOB NOT NULL
+    value BLOB NOT NULL,
+    is_withdrawn INTEGER NOT NULL DEFAULT 0  -- By an import, so a later import may publish it again.
 ) STRICT;
+
+-- The changes of the last import with the values that they replaced, in compressed batches.
+CREATE TABLE import_batches (
+    number INTEGER PRIMARY KEY,
+    changes BLOB NOT NULL
+) STRICT;
+
+-- The regular and dated prices of listings. The catalog has only the price that applies now.
+CREATE TABLE price_schedules (
+    key BLOB PRIMARY KEY,
+    next_change_ms INTEGER NOT NULL,
+    schedule BLOB NOT NULL
+) STRICT;
+CREATE INDEX price_schedules_by_time ON price_schedules (next_change_ms);
 
 -- Reorder points per SKU.
 CREATE TABLE reorder_rules (

@@ -231,4 +231,5 @@ def _get_default_currency(state: CliContext) -> str:
 
 
 inventory.add_command(inventory_import.import_inventory)
+inventory.add_command(inventory_import.undo_import)
 inventory.add_command(inventory_export.export)

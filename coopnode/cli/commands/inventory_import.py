@@ -1,18 +1,12 @@
-"""The `coopnode stock import` command.
-
-The file is read here and sent to the node in batches, so memory use is constant. The node collects the rows in a draft
-and publishes all of them or none.
-"""
+"""The `coopnode stock import` and `coopnode stock undo-import` commands."""
 
 from __future__ import annotations
 
 import re
-import time
-from collections.abc import Iterator
-from contextlib import suppress
+import sys
+from contextlib import ExitStack
 from getpass import getuser
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 from msgspec.structs import asdict
@@ -20,25 +14,11 @@ from msgspec.structs import asdict
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.option_types import CURRENCY
-from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.importers.pipeline import EncodedRecord, ImportReport
-from coopnode.inventory.rpc_schemas import (
-    AddImportRows,
-    BeginImport,
-    FinishImport,
-    ImportPreview,
-    ImportPublished,
-    KeepUneditedRecords,
-    ListingChange,
-    PreviewImport,
-)
-
-if TYPE_CHECKING:
-    from coopnode.inventory.importers.column_mapping import MappingLookup
-
-_PROGRESS_ROWS = 100
+from coopnode.inventory.importers import runner
+from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
+from coopnode.inventory.rpc_schemas import GetLastImport, ImportPreview, ListingChange
 
 
 @click.command("import")
@@ -50,6 +30,9 @@ _PROGRESS_ROWS = 100
 @click.option("--column", "changes", multiple=True, metavar="NAME=FIELD", help="Map a column to a field: VK=price.")
 @click.option("--currency", type=CURRENCY, help="Currency for prices without one. Default: the configured currency.")
 @click.option("--keep-going", is_flag=True, help="Import the valid rows even if some are invalid.")
+@click.option("--complete", is_flag=True, help="The file is your complete range: withdraw the products that it lacks.")
+@click.option("--ignore-column", "ignored", multiple=True, metavar="NAME", help="Do not ask about this unread column.")
+@click.option("--yes", is_flag=True, help="Confirm unread columns and implausible changes without asking.")
 @click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
 @json_option
 @with_examples("coopnode stock import stock.csv", "coopnode stock import till.csv --map --dry-run")
@@ -60,21 +43,26 @@ def import_inventory(
     format_name: str,
     currency: str | None,
     changes: tuple[str, ...],
+    ignored: tuple[str, ...],
     *,
     interactive: bool,
+    complete: bool,
+    yes: bool,
     keep_going: bool,
     dry_run: bool,
     as_json: bool,
 ) -> None:
-    """Import products from a file, adding or updating by SKU.
+    """Import products from a file, creating, updating or withdrawing them by SKU.
 
-    Products not in the file are unchanged. If any row is invalid, nothing is imported unless you use --keep-going. Each
-    invalid row is reported with the reason.
+    Only the fields that the file has are changed, and products that are not in it stay as they are. If any row is
+    invalid, nothing is imported unless you use --keep-going. If an unread column looks important, or prices or stock
+    change implausibly, you are asked first. `coopnode stock undo-import` reverses the import.
 
     The column mapping is saved for future files with the same header.
     """
     from coopnode.cli.commands import inventory_columns
     from coopnode.common import config
+    from coopnode.inventory.importers.reader import estimate_row_count
 
     state.data_dir.check_exists()
     _check_readable(file)
@@ -84,16 +72,47 @@ def import_inventory(
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
         if interactive or changes:
             inventory_columns.choose_column_mapping(state.data_dir, file, changes, interactive=interactive)
-        report, result = import_file(
-            client,
-            file,
-            format_name=format_name,
-            currency=currency_code,
-            keep_going=keep_going,
-            dry_run=dry_run,
-            lookup_mapping=import_pipeline.load_column_mappings(state.data_dir, file),
+        options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored)
+        with ExitStack() as display:
+            row_count = estimate_row_count(file) if sys.stderr.isatty() else None
+            progress = display.enter_context(output.show_progress(file.name, row_count))
+
+            def confirm(pending: ImportOutcome) -> bool:
+                display.close()
+                _print_questions(pending)
+                return yes or (_can_prompt() and _prompt(pending))
+
+            outcome = runner.run_import(client.execute, state.data_dir, file, options, confirm, progress.advance)
+    _print_outcome(outcome, options, as_json=as_json)
+
+
+@click.command("undo-import")
+@click.option("--dry-run", is_flag=True, help="Only show which import would be undone.")
+@json_option
+@with_examples("coopnode stock undo-import --dry-run", "coopnode stock undo-import")
+@pass_state
+def undo_import(state: CliContext, *, dry_run: bool, as_json: bool) -> None:
+    """Undo the last import that changed anything.
+
+    What was sold since stays deducted from the stock, and what you have edited since is kept.
+    """
+    state.data_dir.check_exists()
+    with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
+        status = client.execute(GetLastImport()) if dry_run else runner.undo_import(client.execute)
+    if as_json:
+        output.print_json(status)
+    elif (last := status.last) is None or (dry_run and not status.can_undo):
+        output.print_line("There is no import to undo.")
+    else:
+        output.print_line(
+            f"The import of {last.file_name} ({output.format_time(last.imported_at_ms)}) "
+            f"{'would be' if dry_run else 'was'} undone: {last.new:,} new, {last.changed:,} changed, "
+            f"{last.withdrawn:,} withdrawn."
         )
-    _print_report(report, result, as_json=as_json, dry_run=dry_run, keep_going=keep_going)
+        if last.kept:
+            output.print_line(f"Later sales or edits were kept in {output.pluralize(last.kept, 'record')}.")
+        if status.publication is not None and not dry_run:
+            output.print_publication_status(status.publication)
 
 
 def _check_readable(file: Path) -> None:
@@ -111,119 +130,87 @@ def _check_readable(file: Path) -> None:
         pass  # the importer reports other errors
 
 
-def import_file(
-    client: RpcClient,
-    file: Path,
-    *,
-    format_name: str = "auto",
-    currency: str = "EUR",
-    keep_going: bool = False,
-    dry_run: bool = False,
-    lookup_mapping: MappingLookup = lambda _: None,
-) -> tuple[ImportReport, ImportPreview | ImportPublished | None]:
-    """Import a product file. Return the report on its rows and the node's import result.
-
-    The result is None if nothing was imported. For a dry run it describes what would change.
-    """
-    report = ImportReport()
-    client.execute(BeginImport())
-    try:
-        for batch in import_pipeline.batch_records(_iter_records(file, format_name, currency, report, lookup_mapping)):
-            # After an invalid row, keep reading only to report all errors at once.
-            if keep_going or not report.invalid:
-                client.execute(AddImportRows(batch))
-        result = None
-        lossy_format = import_pipeline.detect_lossy_format(file, format_name, lookup_mapping)
-        if lossy_format:
-            client.execute(KeepUneditedRecords(lossy_format))
-        if dry_run:
-            result = client.execute(PreviewImport())
-        elif report.imported and (keep_going or not report.invalid):
-            with output.show_progress("publishing", None):
-                return report, client.execute(FinishImport())
-    except BaseException:
-        # Preserve the original error. A leftover draft is discarded by the next start or import.
-        with suppress(Exception):
-            client.execute(BeginImport())
-        raise
-    client.execute(BeginImport())
-    return report, result
+def _can_prompt() -> bool:
+    return sys.stdin is not None and sys.stdin.isatty()
 
 
-def _iter_records(
-    file: Path, format_name: str, currency: str, report: ImportReport, lookup_mapping: MappingLookup
-) -> Iterator[EncodedRecord]:
-    """Yield the encoded catalog records for all valid rows of an import file, while showing progress."""
-    from coopnode.inventory.importers.reader import estimate_row_count
-
-    rows = 0
-
-    def on_row() -> None:
-        nonlocal rows
-        rows += 1
-        if rows % _PROGRESS_ROWS == 0:
-            progress_bar.advance(_PROGRESS_ROWS)
-
-    records = import_pipeline.read_records(
-        file, format_name, currency, report, time.time_ns() // 1_000_000, on_row, lookup_mapping
-    )
-    with output.show_progress(file.name, estimate_row_count(file)) as progress_bar:
-        yield from records
+def _prompt(outcome: ImportOutcome) -> bool:
+    assert outcome.preview is not None
+    return click.confirm(f"{_format_counts(outcome.preview)}. Import anyway?", err=True)
 
 
-def _print_report(
-    report: ImportReport,
-    result: ImportPreview | ImportPublished | None,
-    *,
-    as_json: bool,
-    dry_run: bool,
-    keep_going: bool,
-) -> None:
-    stopped = report.invalid > 0 and not keep_going
-    imported = not stopped and not dry_run and report.imported > 0
+def _print_questions(outcome: ImportOutcome) -> None:
+    for question in outcome.questions:
+        output.print_note(str(question))
+
+
+def _print_outcome(outcome: ImportOutcome, options: ImportOptions, *, as_json: bool) -> None:
+    """Print what was done and ignored. Raises NodeError if the import was stopped."""
+    report, preview = outcome.report, outcome.preview
     if as_json:
-        counts = {"listing_count": report.imported, "skipped": report.skipped, "invalid": report.invalid}
-        details = {} if result is None else asdict(result)
-        output.print_json({**counts, "bad_rows": report.bad_rows, "imported": imported, **details})
+        rows = {"listing_count" if name == "imported" else name: value for name, value in asdict(report).items()}
+        changes = {name: value for name, value in asdict(preview or ImportPreview()).items() if name != "plan_id"}
+        result = {"imported": outcome.is_imported, "publication": outcome.status and outcome.status.publication}
+        output.print_json({**rows, **changes, "questions": outcome.questions, **result})
     for message in report.bad_rows:
         output.print_note(str(message))
     if report.invalid > len(report.bad_rows):
         output.print_note(f"... and {output.pluralize(report.invalid - len(report.bad_rows), 'more invalid row')}.")
-    if isinstance(result, ImportPreview) and not as_json:
-        _print_dry_run(result)
-    if stopped:
+    if preview is None:
+        invalid_rows = output.pluralize(report.invalid, "invalid row")
+        if options.is_complete:
+            raise NodeError("{rows}: nothing was changed. A complete range must have none.", rows=invalid_rows)
         raise NodeError(
             "{invalid_rows}: nothing was changed. Fix them, or import the other {products} with --keep-going.",
-            invalid_rows=output.pluralize(report.invalid, "invalid row"),
+            invalid_rows=invalid_rows,
             products=output.pluralize(report.imported, "product"),
         )
+    if options.dry_run:
+        _print_questions(outcome)
+    elif outcome.questions and report.imported + preview.withdrawn and not outcome.is_imported:
+        raise NodeError(
+            "Nothing was changed. Correct the file or map its columns (--map). To import it as it is, add --yes.",
+            code="confirmation_required",
+        )
     if not as_json:
-        verb = "would be imported" if dry_run else "imported"
-        extra = f", {output.pluralize(report.skipped, 'row')} skipped by rule" if report.skipped else ""
-        extra += f", {output.pluralize(report.invalid, 'invalid row')} skipped" if report.invalid else ""
-        output.print_line(f"{output.pluralize(report.imported, 'product')} {verb}{extra}.")
-        if result is not None and result.unknown_skus:
-            output.print_note(
-                f"{output.pluralize(result.unknown_skus, 'quantity', 'quantities')} skipped: unknown SKU."
-            )
-        if isinstance(result, ImportPublished):
-            output.print_publication_status(result.publication)
+        _print_summary(outcome, preview, dry_run=options.dry_run)
 
 
-_CHANGE_LABELS = {"new": "new", "changed": "changed", "missing": "not in the file"}
+def _print_summary(outcome: ImportOutcome, preview: ImportPreview, *, dry_run: bool) -> None:
+    report = outcome.report
+    print_differences([change for change in preview.differences if dry_run or change.kind == "withdrawn"])
+    output.print_line(f"{_format_counts(preview)}.")
+    if preview.scheduled:
+        output.print_line(f"Prices that begin or end later: {output.pluralize(preview.scheduled, 'product')}.")
+    if report.unread_columns:
+        output.print_line(f"Columns not read: {', '.join(report.unread_columns)}.")
+    if preview.unknown_skus:
+        examples = ", ".join(preview.unknown_examples) + ", ..." * (
+            preview.unknown_skus > len(preview.unknown_examples)
+        )
+        output.print_note(f"{output.pluralize(preview.unknown_skus, 'unknown SKU')} skipped: {examples}.")
+    count = output.pluralize(preview.new + preview.changed + preview.unchanged, "product")
+    skipped_count = max(0, report.skipped - preview.withdrawn)
+    extra = f", {output.pluralize(skipped_count, 'row')} skipped by rule" if skipped_count else ""
+    extra += f", {output.pluralize(report.invalid, 'invalid row')} skipped" if report.invalid else ""
+    output.print_line(f"{count} {'would be imported' if dry_run else 'imported'}{extra}.")
+    if outcome.status is not None and outcome.status.publication is not None:
+        output.print_publication_status(outcome.status.publication)
 
 
-def _print_dry_run(preview: ImportPreview) -> None:
-    """Print the product changes that the import would make, and their totals."""
-    print_differences(preview.differences)
-    output.print_line(
-        f"{preview.new:,} new, {preview.changed:,} changed, {preview.missing:,} not in the file, "
-        f"{preview.unchanged:,} unchanged. Products not in the file are kept."
+def _format_counts(preview: ImportPreview) -> str:
+    counts = (
+        f"{preview.new:,} new, {preview.changed:,} changed, {preview.withdrawn:,} withdrawn, "
+        f"{preview.unchanged:,} unchanged"
     )
+    return f"{counts}, {preview.missing:,} not in the file and kept" if preview.missing else counts
+
+
+_CHANGE_LABELS = {"new": "new", "changed": "changed", "withdrawn": "withdrawn", "missing": "not in the file"}
 
 
 def print_differences(differences: list[ListingChange]) -> None:
-    """Print new, changed and missing products with their old and new prices and quantities."""
+    """Print new, changed, withdrawn and missing products with their old and new prices and quantities."""
     rows = [
         (
             _CHANGE_LABELS[change.kind],

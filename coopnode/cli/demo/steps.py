@@ -17,7 +17,7 @@ from urllib.parse import quote
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.init import create_node
-from coopnode.cli.commands.inventory_import import import_file
+from coopnode.inventory.importers.runner import ImportOptions, run_import
 from coopnode.cli.commands.search import print_listings
 from coopnode.cli.commands.shopping import print_plan
 from coopnode.cli.demo.business import set_up_business
@@ -147,7 +147,8 @@ class DemoScenario:
                     client = node.get_client()
                     if client is None:
                         raise DemoFailedError(f"The node of '{node.shop.name}' is not responding.")
-                    report, _ = import_file(client, file, keep_going=True)
+                    options = ImportOptions("EUR", keep_going=True)
+                    report = run_import(client.execute, node.data_dir, file, options, lambda _: True).report
                     if not report.imported:
                         raise DemoFailedError(f"{file.name} contains no products.")
                     skipped = f", {output.pluralize(report.invalid, 'invalid row')} skipped" if report.invalid else ""

@@ -23,7 +23,9 @@ from coopnode.inventory.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, 
 from coopnode.inventory.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.inventory.feeds.shop_product_validator import get_product_id
 from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.importers.diff import ImportDiff
 from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.inventory.importers.plan import diff_listings
 from coopnode.inventory.rpc_schemas import FinishImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -83,7 +85,7 @@ def plan_feed_run(
         status = FeedRunStatus.DRY_RUN
     elif hold_reason or (is_incremental and _has_reassigned_skus(tx, feed, source)):
         status = FeedRunStatus.NEEDS_CONFIRMATION
-    elif preview.new or preview.changed or removed_listings:
+    elif preview.new or preview.changed or preview.withdrawn or removed_listings:
         status = FeedRunStatus.PUBLISHED
     else:
         status = FeedRunStatus.UNCHANGED
@@ -94,7 +96,7 @@ def plan_feed_run(
         read=report.imported,
         new=preview.new,
         changed=preview.changed,
-        removed=len(removed_listings),
+        removed=len(removed_listings) + preview.withdrawn,
         invalid=report.invalid,
         skipped=report.skipped,
         is_incremental=is_incremental,
@@ -171,15 +173,15 @@ def _check_bad_rows(report: ImportReport) -> Message | None:
 
 def _compare_draft(
     tx: Transaction, context: NodeContext, removed: list[bytes], removed_locations: list[bytes]
-) -> tuple[import_operations.ImportDiff, FeedImpact]:
+) -> tuple[ImportDiff, FeedImpact]:
     """Compare a feed's imported, unpublished records with the catalog.
 
     Returns the differences, and the counts that the safety checks need. `removed_locations` has the keys of removed
     stock records whose listings still exist.
     """
     stream = StreamId(context.member_id, STREAM_PUBLIC)
-    diff, priced, price_drops, price_rises = import_operations.ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
-    for pair in diff_draft(tx, stream, LISTING):
+    diff, priced, price_drops, price_rises = ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
+    for pair in diff_listings(tx, context):
         diff.add_listing(pair)
         if pair.published == pair.drafted:
             priced += pair.drafted is not None and _PRICE_KEY in pair.drafted

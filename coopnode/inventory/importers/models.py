@@ -90,24 +90,16 @@ class ImportedListing:
 
     For example, a shop's export with an empty description column, `PRICE_FIELDS` or `ALL_FIELDS`.
     """
-    _records_cache: dict[int, list[tuple[str, bytes, bytes]]] = field(
-        default_factory=dict, init=False, compare=False, repr=False
-    )
 
     def encode_records(self, updated_at_ms: int) -> list[tuple[str, bytes, bytes]]:
         """Return (collection, key, encoded value) for the listing, if it has a title, and for each stock level.
 
         Raises ProtocolError if a record is invalid.
         """
-        encoded = self._records_cache.get(updated_at_ms)
-        if encoded is None:  # cached, because it is called once to validate and once to publish
-            key = records.make_listing_key(self.sku)
-            value = records.encode_record(records.LISTING, key, {"title": "-"} | self.listing)
-            encoded = self._records_cache[updated_at_ms] = [
-                *([(records.LISTING, key, value)] if "title" in self.listing else []),
-                *_encode_stock_records(self.sku, self.stock, updated_at_ms),
-            ]
-        return encoded
+        key = records.make_listing_key(self.sku)
+        value = records.encode_record(records.LISTING, key, {"title": "-"} | self.listing)
+        listing = [(records.LISTING, key, value)] if "title" in self.listing else []
+        return [*listing, *_encode_stock_records(self.sku, self.stock, updated_at_ms)]
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,239 +1,233 @@
-"""Import operations: stage records as an unpublished draft, compare them with the catalog and publish atomically.
+"""Import operations: stage records as a draft, compare them with the inventory, commit the changes, and undo them.
 
-Only changed records are published. An unchanged quantity is republished once it is a day old, so that buyers see that
-it is current.
+`importers.runner` calls them in order. Only changed records are published.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from pathlib import Path
+
+import msgspec
 
 from coopnode.catalog.publication_status import get_publication_status
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import format_milli
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
-from coopnode.inventory.operations import get_listing_price
+from coopnode.inventory.importers import journal, patches, reimport_protection
+from coopnode.inventory.importers.journal import KnownFile
+from coopnode.inventory.importers.plan import ImportPlanner
 from coopnode.inventory.rpc_schemas import (
     AddImportRows,
     BeginImport,
+    CommitImport,
+    ContinueImport,
     FinishImport,
+    GetLastImport,
     ImportPreview,
     ImportProgress,
     ImportPublished,
-    ListingChange,
-    ListingChangeKind,
+    ImportStarted,
+    ImportStatus,
+    LastImport,
     PreviewImport,
+    UndoImport,
 )
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
-from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.storage import Transaction
-from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft
 
-STOCK_REFRESH_MS = 24 * 60 * 60 * 1000
-"""The age after which an import republishes an unchanged quantity."""
-MAX_EXAMPLES = 50
-"""The number of example listings reported for each kind of change. All are counted."""
+UNDO_DAYS = 30
+"""How long an import can be undone. After that, the images that it replaced may have been deleted."""
+_DAY_MS = 24 * 60 * 60 * 1_000
+_SIZE_BYTES = 4
 
 
-def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> tuple[ImportProgress, PostCommit]:
-    """Start an import, discarding any unfinished one."""
+class _PlanSummary(msgspec.Struct):
+    """What `commit_import` needs to know about the batches in the plan file."""
+
+    preview: ImportPreview
+    batch_count: int
+    refresh_due_ms: int
+    inventory_version: bytes | None
+
+
+def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> tuple[ImportStarted, PostCommit]:
+    """Start an import. An uncommitted one is discarded, and an interrupted one is completed."""
+    post_commit = journal.complete_import(tx, context)
     tx.pending_edits.begin_draft()
-    return ImportProgress(0), PostCommit()
+    for path in context.data_dir.path.glob(_get_plan_path(context, "*").name):
+        path.unlink(missing_ok=True)
+    known = journal.load_journal(tx).known_file
+    if (
+        known is not None
+        and request.fingerprint
+        and known.fingerprint == request.fingerprint
+        and context.env.now_ms() < known.valid_until_ms
+        and known.inventory_version == journal.get_inventory_version(tx, context)
+    ):
+        return ImportStarted(context.env.now_ms(), known.report, known.preview), post_commit
+    return ImportStarted(context.env.now_ms()), post_commit
 
 
 def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:
-    """Validate a batch of catalog records and add them to the unpublished import in progress."""
+    """Add records to the draft. Values are validated here, except patches, which `encode_rows` has validated."""
+    valid_values: set[tuple[str, bytes]] = set()
     for row, (collection, key, value) in enumerate(request.rows, 1):
-        if value is not None:
-            try:
-                records.check_collection(collection)
-                records.decode_record(collection, key, value)
-            except ProtocolError as error:
-                raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
+        # Stock levels repeat.
+        if value is None or (patches.is_patch(value) if collection == LISTING else (collection, value) in valid_values):
+            continue
+        try:
+            if collection not in (LISTING, STOCK):
+                raise ProtocolError(RejectionReason.RECORD_KEY, "only listings and stock can be imported")
+            records.decode_record(collection, key, value)
+        except ProtocolError as error:
+            raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
+        valid_values.add((collection, value))
     own_records.check_disk_quota(context)
     tx.pending_edits.add_to_draft(request.rows)
     return ImportProgress(len(request.rows)), PostCommit()
 
 
 def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport) -> ImportPreview:
-    """Return counts and examples of the listings that are new, changed, unchanged or missing in the import."""
-    stream = StreamId(context.member_id, STREAM_PUBLIC)
-    diff = ImportDiff(MAX_EXAMPLES)
-    is_stock_only = not tx.pending_edits.has_draft(LISTING)
-    for pair in diff_draft(tx, stream, LISTING, include_untouched=not is_stock_only):
-        diff.add_listing(pair)
-    for pair in diff_draft(tx, stream, STOCK):
-        if is_stock_only and pair.published is None and not _has_listing(tx, stream, pair.key):
-            diff.unknown_skus += 1
-        else:
-            diff.add_stock(pair)
-    for change in diff.iter_examples():
-        if not change.title:
-            key = records.make_listing_key(change.sku)
-            value = tx.catalogs.get(stream, LISTING, key)
-            if value is not None:
-                change.title = records.decode_record(LISTING, key, value)["title"]
-    return diff.to_preview()
+    """Return what the draft would change, and save these changes in a file for `commit_import`.
+
+    A file, because this takes long and must not hold the database's write lock.
+    """
+    ignored = set(reimport_protection.find_unchanged_records(tx, context, request.format_name))
+    planner = ImportPlanner(tx, context, is_complete=request.is_complete, ignored=ignored)
+    plan_id, batch_count, record_count = context.env.random_bytes(8).hex(), 0, 0
+    try:
+        with _get_plan_path(context, plan_id).open("wb") as file:
+            for batch in planner.iter_batches():
+                if size := len(batch.products) + len(batch.stock):
+                    batch_count, record_count = batch_count + 1, record_count + size
+                    encoded = journal.encode_batch(batch)
+                    file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)
+            preview = msgspec.structs.replace(planner.build_preview(), plan_id=plan_id, published_records=record_count)
+            version = journal.get_inventory_version(tx, context)
+            summary = msgspec.msgpack.encode(_PlanSummary(preview, batch_count, planner.refresh_due_ms, version))
+            file.write(summary + len(summary).to_bytes(_SIZE_BYTES, "big"))
+    except OSError as error:
+        raise NodeError("Cannot prepare the import: {reason}. Nothing was changed.", reason=error.strerror) from error
+    own_records.check_listing_growth(tx, context, preview.new - preview.withdrawn)
+    return preview
+
+
+def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) -> tuple[ImportStatus, PostCommit]:
+    """Commit a previewed import and apply its first changes. From here on, it is completed even after a crash."""
+    path = _get_plan_path(context, request.plan_id)
+    if not request.plan_id.isalnum() or not path.exists() or journal.is_applying(tx):
+        raise NodeError("This import was replaced by another one. Start it again.")
+    plan, now_ms = _read_summary(path), context.env.now_ms()
+    preview, summary, known_file = plan.preview, None, None
+    if preview.new or preview.changed or preview.withdrawn:
+        summary = LastImport(request.file_name, now_ms, preview.new, preview.changed, preview.withdrawn)
+    is_exact = not (request.report.invalid or preview.unknown_skus)
+    if is_exact and plan.inventory_version == journal.get_inventory_version(tx, context):
+        unchanged = preview.new + preview.changed + preview.unchanged
+        repeated = ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
+        known_file = KnownFile(request.fingerprint, request.report, repeated, plan.refresh_due_ms)
+    journal.commit_batches(tx, _iter_batches(path, plan.batch_count), summary, known_file)
+    tx.pending_edits.begin_draft()
+    path.unlink()
+    return _apply_next(tx, context)
+
+
+def continue_import(tx: Transaction, context: NodeContext, request: ContinueImport) -> tuple[ImportStatus, PostCommit]:
+    """Apply the next changes of a committed import or undo, if any remain."""
+    return _apply_next(tx, context) if journal.is_applying(tx) else (_get_status(tx, context), PostCommit())
 
 
 def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) -> tuple[ImportPublished, PostCommit]:
-    """Publish all records of the pending import to the member's catalog atomically."""
-    stream = StreamId(context.member_id, STREAM_PUBLIC)
-    unknown_skus = 0
-    is_stock_only = not tx.pending_edits.has_draft(LISTING)
-    # If the local catalog may be outdated, publish every record so that all are applied to the newer version.
-    is_catalog_current = context.publisher.phase is PublisherPhase.READY and not tx.pending_edits.count()
-
-    def iter_changed_records(collection: str) -> Iterator[tuple[str, bytes, bytes, bytes | None]]:
-        nonlocal unknown_skus
-        for pair in diff_draft(tx, stream, collection):
-            if is_stock_only and pair.published is None and not _has_listing(tx, stream, pair.key):
-                unknown_skus += 1
-            elif not is_catalog_current or not _is_up_to_date(collection, pair, context.env.now_ms()):
-                yield collection, pair.key_hash, pair.key, pair.drafted
-
-    if is_stock_only or (is_catalog_current and tx.catalogs.list_chunk_prefixes(stream, LISTING)):
-        for collection in (LISTING, STOCK):
-            tx.pending_edits.add_hashed(iter_changed_records(collection))
-        tx.pending_edits.begin_draft()
-    else:
-        tx.pending_edits.commit_draft()
+    """Publish the draft in this one transaction, without questions. It cannot be undone."""
+    post_commit = journal.complete_import(tx, context)
+    planner, published_count = ImportPlanner(tx, context), 0
+    # Planned first, because the planner reads what the changes write.
+    for encoded in reversed([journal.encode_batch(batch) for batch in planner.iter_batches()]):
+        batch = journal.decode_batch(encoded)
+        journal.apply_batch(tx, context, batch)
+        published_count += len(batch.products) + len(batch.stock)
+    tx.pending_edits.begin_draft()
     own_records.check_listing_quota(tx, context)
-    published_count = tx.pending_edits.count()
-    post_commit = context.publish(tx)
-    return ImportPublished(get_publication_status(tx, context), published_count, unknown_skus), post_commit
+    post_commit.merge(context.publish(tx))
+    return ImportPublished(get_publication_status(tx, context), published_count, planner.unknown_count), post_commit
 
 
-# Import preview
+def get_last_import(tx: Transaction, context: NodeContext, request: GetLastImport) -> ImportStatus:
+    """Return the last import that changed anything."""
+    return _get_status(tx, context)
 
 
-class ImportDiff:
-    """Counts an import's new, changed and missing listings, and keeps the first examples of each in SKU order."""
-
-    def __init__(self, max_examples: int) -> None:
-        self._max_examples = max_examples
-        self._examples: dict[ListingChangeKind, dict[str, ListingChange]] = {"new": {}, "changed": {}, "missing": {}}
-        self._new: set[bytes] = set()
-        self._changed: set[bytes] = set()
-        self._listing_count = 0
-        self._stock_skus: set[bytes] = set()
-        self._missing_count = 0
-        self.unknown_skus = 0
-
-    def add_listing(self, pair: RecordDiff) -> None:
-        """Record the change to a listing."""
-        if not pair.is_in_draft:
-            self._missing_count += 1
-            self._add_example(pair.key, "missing", pair)
-            return
-        self._listing_count += 1
-        if pair.published is None:
-            self._new.add(pair.key)
-            self._add_example(pair.key, "new", pair)
-        elif pair.published != pair.drafted:
-            self._changed.add(pair.key)
-            self._add_example(pair.key, "changed", pair)
-
-    def add_stock(self, pair: RecordDiff) -> None:
-        """Record a change to a stock level. For a new listing, it is not counted as a separate change."""
-        sku = pair.key.partition(b"\0")[0]
-        if not self._listing_count:
-            self._stock_skus.add(sku)
-        before, after = _format_quantity(pair.key, pair.published), _format_quantity(pair.key, pair.drafted)
-        if sku in self._new:
-            example = self._examples["new"].get(sku.decode())
-        elif before == after:
-            return
-        else:
-            self._changed.add(sku)
-            example = self._add_example(sku, "changed", None)
-        # With several locations, show the first that differs.
-        if example is not None and example.quantity is None:
-            example.quantity, example.quantity_before = after, before
-
-    def iter_examples(self) -> Iterator[ListingChange]:
-        """Yield the example changes, sorted by kind of change and SKU."""
-        for examples in self._examples.values():
-            for sku in sorted(examples)[: self._max_examples]:
-                yield examples[sku]
-
-    def to_preview(self) -> ImportPreview:
-        """Return the import preview: the counts and examples of changed listings."""
-        return ImportPreview(
-            new=len(self._new),
-            changed=len(self._changed),
-            unchanged=(self._listing_count or len(self._stock_skus)) - len(self._new) - len(self._changed),
-            missing=self._missing_count,
-            unknown_skus=self.unknown_skus,
-            differences=list(self.iter_examples()),
+def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> tuple[ImportStatus, PostCommit]:
+    """Start to reverse the last import. Raises NotFoundError if there is none to undo."""
+    post_commit = journal.complete_import(tx, context)
+    state = journal.load_journal(tx)
+    if state.last is None or not _can_undo(state.last, context):
+        raise NotFoundError(
+            "There is no import to undo. Only the last one can be undone, within {days} days.", days=UNDO_DAYS
         )
-
-    def _add_example(self, key: bytes, change_kind: ListingChangeKind, pair: RecordDiff | None) -> ListingChange | None:
-        examples, sku = self._examples[change_kind], key.decode()
-        if sku in examples:
-            return examples[sku]
-        if len(examples) >= 4 * self._max_examples + 4:
-            for surplus_sku in sorted(examples)[self._max_examples :]:
-                del examples[surplus_sku]
-        change = examples[sku] = ListingChange(sku, change_kind)
-        if pair is not None:
-            before, after = _decode_listing(pair.key, pair.published), _decode_listing(pair.key, pair.drafted)
-            change.title = (after or before)["title"]
-            change.price_before, change.price = get_listing_price(before), get_listing_price(after)
-            if change_kind == "changed":
-                change.fields = sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
-                if change.price == change.price_before:
-                    change.price = change.price_before = None
-        return change
+    if request.imported_at_ms not in (None, state.last.imported_at_ms):
+        raise NodeError("Another file has been imported since. Nothing was undone.")
+    if not context.publisher.is_intact:
+        raise NodeError("This node's stock may be outdated. Try again when it has caught up with the other members.")
+    state.last.is_undone = state.is_undoing = True
+    state.remaining, state.known_file = (0, state.undo_batches), None
+    journal.save_journal(tx, state)
+    status, work = _apply_next(tx, context)
+    post_commit.merge(work)
+    return status, post_commit
 
 
-def _decode_listing(key: bytes, value: bytes | None) -> dict[str, Any]:
-    return {} if value is None else records.decode_record(LISTING, key, value)
+def _apply_next(tx: Transaction, context: NodeContext) -> tuple[ImportStatus, PostCommit]:
+    post_commit = journal.apply_next_batches(tx, context)
+    return _get_status(tx, context), post_commit
 
 
-def _format_quantity(key: bytes, value: bytes | None) -> str | None:
-    """Format a quantity, or "in"/"out" for untracked stock, as `stock set` accepts it."""
-    if value is None:
-        return None
-    stock = records.decode_record(STOCK, key, value)
-    if "quantity_milli" in stock:
-        return format_milli(stock["quantity_milli"])
-    return "in" if stock["available"] else "out"
+def _get_status(tx: Transaction, context: NodeContext) -> ImportStatus:
+    state = journal.load_journal(tx)
+    can_undo = state.last is not None and _can_undo(state.last, context)
+    remaining = len(range(*state.remaining))
+    # Counting the pending edits after every batch would take longer than applying it.
+    publication = None if remaining else get_publication_status(tx, context)
+    return ImportStatus(publication, remaining, state.last, can_undo)
 
 
-def _is_up_to_date(collection: str, pair: RecordDiff, now_ms: int) -> bool:
-    """Return whether an imported record needs no publishing because it equals the published one.
-
-    An unchanged stock level is still republished once it is a day old, so that buyers see that it is current.
-    """
-    if pair.published is None or pair.drafted is None or collection != STOCK:
-        return pair.published == pair.drafted
-    before, after = (
-        records.decode_record(STOCK, pair.key, pair.published),
-        records.decode_record(STOCK, pair.key, pair.drafted),
-    )
-    updated_at_ms = before.pop("updated_at_ms")
-    del after["updated_at_ms"]
-    return before == after and now_ms - STOCK_REFRESH_MS < updated_at_ms <= now_ms
+def _can_undo(last: LastImport, context: NodeContext) -> bool:
+    return not last.is_undone and context.env.now_ms() < last.imported_at_ms + UNDO_DAYS * _DAY_MS
 
 
-def _has_listing(tx: Transaction, stream: StreamId, stock_key: bytes) -> bool:
-    key = stock_key.partition(b"\0")[0]
-    is_pending, value = tx.pending_edits.get(LISTING, key)
-    return (value if is_pending else tx.catalogs.get(stream, LISTING, key)) is not None
+# The plan file: batches, each after its size, and then the summary, before its size.
+
+
+def _get_plan_path(context: NodeContext, plan_id: str) -> Path:
+    return context.data_dir.path / f"import-{plan_id}.plan"
+
+
+def _read_summary(path: Path) -> _PlanSummary:
+    with path.open("rb") as file:
+        end = file.seek(-_SIZE_BYTES, 2)
+        size = int.from_bytes(file.read(), "big")
+        file.seek(end - size)
+        return msgspec.msgpack.decode(file.read(size), type=_PlanSummary)
+
+
+def _iter_batches(path: Path, count: int) -> Iterator[bytes]:
+    with path.open("rb") as file:
+        for _ in range(count):
+            yield file.read(int.from_bytes(file.read(_SIZE_BYTES), "big"))
 
 
 OPERATIONS = (
     mutation(BeginImport, begin_import),
     mutation(AddImportRows, add_import_rows),
     query(PreviewImport, preview_import),
+    mutation(CommitImport, commit_import),
+    mutation(ContinueImport, continue_import),
     mutation(FinishImport, finish_import),
+    query(GetLastImport, get_last_import),
+    mutation(UndoImport, undo_import),
 )

@@ -7,43 +7,26 @@ from __future__ import annotations
 
 import json
 import tomllib
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import Message
+from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult
+from coopnode.inventory.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
+from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
-    from coopnode.inventory.importers.reader import RowResult
 
-BATCH_RECORDS = 2_000
+BATCH_RECORDS = 4_000
 BATCH_BYTES = 4 * 1024 * 1024
-MAX_REPORTED_BAD_ROWS = 100
 MAX_SAVED_MAPPINGS = 200
 """The number of column mappings that are remembered. Beyond it, the oldest are discarded."""
 SIDECAR_SUFFIX = ".columns.toml"
 """The suffix of a sidecar file with the column mapping for the file next to it."""
 EncodedRecord = tuple[str, bytes, bytes]
-
-
-@dataclass(slots=True)
-class ImportReport:
-    """Row counts of an import, with messages for the first bad rows."""
-
-    imported: int = 0
-    skipped: int = 0
-    invalid: int = 0
-    bad_rows: list[Message] = field(default_factory=list)
-
-    def add_bad_row(self, message: Message) -> None:
-        """Count a bad row and keep its message, up to the limit."""
-        self.invalid += 1
-        if len(self.bad_rows) < MAX_REPORTED_BAD_ROWS:
-            self.bad_rows.append(message)
 
 
 def read_records(
@@ -52,35 +35,30 @@ def read_records(
     currency: str,
     report: ImportReport,
     updated_at_ms: int,
-    on_row: Callable[[], None] = lambda: None,
     lookup_mapping: MappingLookup = lambda _: None,
 ) -> Iterator[EncodedRecord]:
-    """Yield the catalog records for all valid rows of an inventory file, counting every row in `report`.
+    """Yield the draft records for all valid rows of an inventory file, counting every row in `report`.
 
     `lookup_mapping` comes from `load_column_mappings`. Raises UnreadableFileError immediately, before iteration starts.
     """
-    from coopnode.inventory.importers.reader import read_listings  # imported lazily to keep startup fast
+    from coopnode.inventory.importers.reader import open_import_file  # imported lazily to keep startup fast
 
-    results = read_listings(
-        file, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping, updated_at_ms=updated_at_ms
-    )
-    return _iter_valid_records(results, report, updated_at_ms, on_row)
+    opened = open_import_file(file, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping)
+    return iter_valid_records(opened.rows, report, updated_at_ms)
 
 
-def _iter_valid_records(
-    results: Iterator[RowResult], report: ImportReport, updated_at_ms: int, on_row: Callable[[], None]
-) -> Iterator[EncodedRecord]:
-    from coopnode.inventory.importers.reader import BadRow, ImportedListing
+def iter_valid_records(rows: Iterable[RowResult], report: ImportReport, updated_at_ms: int) -> Iterator[EncodedRecord]:
+    """Validate rows and yield their draft records, counting every row in `report`."""
+    from coopnode.inventory.importers.patches import encode_rows
 
-    for result in results:
-        on_row()
-        if isinstance(result, ImportedListing):
+    for row, records in encode_rows(rows, updated_at_ms):
+        if isinstance(row, ImportedListing):
             report.imported += 1
-            yield from result.encode_records(updated_at_ms)
-        elif isinstance(result, BadRow):
-            report.add_bad_row(result.describe())
+        elif isinstance(row, BadRow):
+            report.add_bad_row(row.describe())
         else:
             report.skipped += 1
+        yield from records
 
 
 def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:

@@ -39,11 +39,9 @@ from coopnode.inventory.importers.models import (
     SkippedRow,
     UnreadColumn,
     WithdrawnRow,
-    describe_row_position,
 )
-from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
-from coopnode.protocol.errors import InternalError, ProtocolError
 
 __all__ = [
     "FORMATS",
@@ -122,7 +120,7 @@ def read_listings(
     Raises UnreadableFileError immediately, before iteration starts.
     """
     file = open_import_file(path, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping)
-    return _validate_rows(file.rows, updated_at_ms)
+    return (row for row, _ in encode_rows(file.rows, updated_at_ms))
 
 
 def detect_format_name(path: Path, *, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
@@ -233,33 +231,3 @@ def _require_format(format_name: str, source: ImportSource) -> ImportFormat:
             required_fields=", ".join(import_format.required_fields),
         )
     return import_format
-
-
-def _validate_rows(results: Iterable[RowResult], updated_at_ms: int) -> Iterator[RowResult]:
-    """Pass on parsed rows, replacing invalid listings and duplicate SKUs with `BadRow` errors."""
-    rows_by_sku = CompactIndex()
-    for result in results:
-        yield (_validate_row(result, rows_by_sku, updated_at_ms) if isinstance(result, ImportedListing) else result)
-
-
-def _validate_row(item: ImportedListing, rows_by_sku: CompactIndex, updated_at_ms: int) -> ImportedListing | BadRow:
-    # Stock updates may have one row per location.
-    key = item.sku if item.listing or not item.stock else f"{item.sku}\0{item.stock[0].location}"
-    first_row = rows_by_sku.get(key)
-    if first_row is not None:
-        cause = Message(
-            "SKU '{sku}' in {position} is already used in row {first_row}",
-            sku=item.sku,
-            position=describe_row_position(item.row, item.line),
-            first_row=first_row,
-        )
-        return BadRow(item.row, cause, item.line)
-    try:
-        item.encode_records(updated_at_ms)
-    except ProtocolError as error:
-        return BadRow(item.row, Message("{detail}", detail=error.detail), item.line)
-    except InternalError:  # caused by the input: NDJSON passes unknown fields through unchanged
-        cause = Message("contains an unsupported value, such as a fraction or a very large number")
-        return BadRow(item.row, cause, item.line)
-    rows_by_sku.add(key, item.row)
-    return item

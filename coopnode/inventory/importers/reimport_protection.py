@@ -11,10 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import mutation
 from coopnode.inventory.exporters.operations import InventorySnapshot, get_seller_info
-from coopnode.inventory.rpc_schemas import ImportProgress, KeepUneditedRecords
+from coopnode.inventory.importers.patches import encode_rows
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -25,23 +23,13 @@ EXPORT_FORMATS = {"google": ("google", "google-tsv"), "dfc": ("dfc",), "ubl": ("
 """Import format -> the export formats that it reads."""
 
 
-def keep_unedited_records(
-    tx: Transaction, context: NodeContext, request: KeepUneditedRecords
-) -> tuple[ImportProgress, PostCommit]:
-    """Undo an import's changes to products that the seller exported and imported again without editing them.
-
-    Otherwise these products would lose the fields that the export format omits.
-    """
-    unchanged = find_unchanged_records(tx, context, request.format_name)
-    keep_published_records(tx, context, unchanged)
-    return ImportProgress(len(unchanged)), PostCommit()
-
-
 def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: str) -> list[tuple[str, bytes]]:
     """Return (collection, key) of the imported records that equal a fresh export of the catalog in the same format.
 
     Read-only, because exporting a whole catalog in a write transaction would block order processing for too long.
     """
+    if format_name not in EXPORT_FORMATS:
+        return []
     round_trips = [dict(_round_trip(tx, context, format_name, name)) for name in EXPORT_FORMATS[format_name]]
     return [
         (collection, key)
@@ -71,7 +59,7 @@ def _round_trip(
 ) -> Iterator[tuple[tuple[str, bytes], bytes]]:
     """Export the catalog, import the result again, and yield each record as ((collection, key), value)."""
     from coopnode.inventory.exporters.registry import FORMATS
-    from coopnode.inventory.importers.reader import ImportedListing, read_listings
+    from coopnode.inventory.importers.reader import open_import_file
 
     listings = InventorySnapshot(tx, context)
     if not len(listings):
@@ -80,10 +68,10 @@ def _round_trip(
         file = Path(directory) / f"own{FORMATS[export_format].extension}"
         with file.open("w", encoding="utf-8", newline="") as stream:
             stream.writelines(FORMATS[export_format].write(listings, get_seller_info(tx, context)))
-        for result in read_listings(file, format_name=import_format, currency=context.config.currency):
-            if isinstance(result, ImportedListing):
-                for collection, key, value in result.encode_records(0):
-                    yield (collection, key), value
+        rows = open_import_file(file, format_name=import_format, currency=context.config.currency).rows
+        for _, encoded in encode_rows(rows, 0):
+            for collection, key, value in encoded:
+                yield (collection, key), value
 
 
 def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
@@ -91,6 +79,3 @@ def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
     if collection != STOCK:
         return value
     return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"updated_at_ms": 0})
-
-
-OPERATIONS = (mutation(KeepUneditedRecords, keep_unedited_records),)

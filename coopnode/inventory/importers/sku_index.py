@@ -10,7 +10,7 @@ from array import array
 
 
 class CompactIndex:
-    """An insert-only, open-addressing map from strings to non-negative integers."""
+    """An open-addressing map from strings to non-negative integers."""
 
     def __init__(self) -> None:
         self._hashes = array("q", bytes(8 * 1024))
@@ -20,12 +20,12 @@ class CompactIndex:
     def __len__(self) -> int:
         return self._count
 
-    def get(self, name: str) -> int | None:
+    def get(self, name: str | bytes) -> int | None:
         """Return the value for `name`, or None."""
         slot, exists = self._find_slot(hash(name) or 1)
         return self._numbers[slot] if exists else None
 
-    def add(self, name: str, number: int) -> int | None:
+    def add(self, name: str | bytes, number: int) -> int | None:
         """Store `number` under `name` and return None. If `name` is already stored, keep its value and return that."""
         digest = hash(name) or 1
         slot, exists = self._find_slot(digest)
@@ -36,6 +36,11 @@ class CompactIndex:
         if 3 * self._count > 2 * len(self._hashes):
             self._grow()
         return None
+
+    def set(self, name: str | bytes, number: int) -> None:
+        """Store `number` under `name`, replacing any earlier value."""
+        if self.add(name, number) is not None:
+            self._numbers[self._find_slot(hash(name) or 1)[0]] = number
 
     def _find_slot(self, digest: int) -> tuple[int, bool]:
         """Return (hash table index, True) if `digest` is stored, otherwise (a free index, False)."""

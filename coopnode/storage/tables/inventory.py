@@ -7,7 +7,7 @@ The catalog stores records by key hash, so it cannot answer such queries. The in
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -41,6 +41,7 @@ STOCK_CONDITIONS = {
 _UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
 """Stand-ins for a product without stock information, and for one that is in stock without a quantity."""
 _SORT_CHARS = 60
+_KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _SAVE_LISTING = (
     "INSERT INTO inventory_index (sku, has_listing, is_published, sort_title, search_text, category, variant_of,"
@@ -103,6 +104,11 @@ class InventoryTable:
         sql = "SELECT sku FROM inventory_index WHERE variant_of = ? AND variant_of <> '' ORDER BY sort_title, sku"
         return [row[0] for row in self._db.execute(sql, (variant_of,))]
 
+    def find_products(self, skus: list[str]) -> dict[str, bool]:
+        """Return whether each of these products is published. Those that do not exist are left out."""
+        rows = select_by_keys(self._db, "sku, is_published, has_listing", "inventory_index", skus, "sku")
+        return {sku: bool(is_published) for sku, is_published, has_listing in rows if has_listing}
+
     # Unpublished listings
 
     def get_unpublished(self, key: bytes) -> bytes | None:
@@ -116,8 +122,20 @@ class InventoryTable:
 
     def save_unpublished(self, key: bytes, value: bytes) -> None:
         """Keep a listing on this node only. The caller removes it from the catalog."""
-        self._db.execute("INSERT OR REPLACE INTO unpublished_listings VALUES (?, ?)", (key, value))
+        self._db.execute(
+            "INSERT INTO unpublished_listings (key, value) VALUES (?, ?)"
+            " ON CONFLICT (key) DO UPDATE SET value = excluded.value",
+            (key, value),
+        )
         self._db.execute(_SAVE_LISTING, _to_listing_row(key, value, is_published=False))
+
+    def set_withdrawn(self, key: bytes, *, is_withdrawn: bool) -> None:
+        """Record whether it was an import, rather than the member, that unpublished a listing."""
+        self._db.execute("UPDATE unpublished_listings SET is_withdrawn = ? WHERE key = ?", (int(is_withdrawn), key))
+
+    def list_unpublished(self, keys: list[bytes]) -> list[tuple[bytes, bytes, int]]:
+        """Return (key, value, whether an import withdrew it) for those of the listings that are unpublished."""
+        return sorted(select_by_keys(self._db, "key, value, is_withdrawn", "unpublished_listings", keys))
 
     def delete_unpublished(self, key: bytes) -> None:
         """Delete an unpublished listing. The caller then queues the listing's publication or deletion."""
@@ -131,7 +149,7 @@ class InventoryTable:
         An unpublished listing takes new values, so that an import or a feed updates it without publishing it.
         """
         listings = {key: value for collection, key, value in edits if collection == LISTING}
-        unpublished = self._find_unpublished(listings)
+        unpublished = [row[0] for row in self.list_unpublished(list(listings))]
         withheld = set()
         for key in unpublished:
             if (value := listings.pop(key)) is not None:
@@ -154,11 +172,6 @@ class InventoryTable:
             else:
                 self.save_unpublished(key, value)
 
-    def _find_unpublished(self, listings: dict[bytes, bytes | None]) -> list[bytes]:
-        if not listings or self._db.execute("SELECT 1 FROM unpublished_listings LIMIT 1").fetchone() is None:
-            return []
-        return [key for key in listings if self.get_unpublished(key) is not None]
-
     def _index(
         self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
     ) -> None:
@@ -170,6 +183,18 @@ class InventoryTable:
         # This scans all products without stock information, so it runs only after a deletion.
         if any(row[1:] == _NO_LISTING for row in listing_rows) or any(row[1] == _UNKNOWN_MILLI for row in stock_rows):
             self._db.execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
+
+
+def select_by_keys(
+    db: sqlite3.Connection, columns: str, table: str, keys: Sequence[bytes | str], key_column: str = "key"
+) -> Iterator[Any]:
+    """Yield the rows with these keys, in any order. Costs next to nothing if the table is empty."""
+    if not keys or db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone() is None:
+        return
+    for start in range(0, len(keys), _KEYS_PER_QUERY):
+        batch = keys[start : start + _KEYS_PER_QUERY]
+        sql = f"SELECT {columns} FROM {table} WHERE {key_column} IN ({', '.join('?' * len(batch))})"
+        yield from db.execute(sql, tuple(batch)).fetchall()
 
 
 def _decode(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:

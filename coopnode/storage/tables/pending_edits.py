@@ -52,37 +52,17 @@ class PendingEditTable:
         )
         return {key: value for key, value in rows if key in keys and value is not None}
 
-    def has_draft(self, collection: str) -> bool:
-        """Return whether the running import has produced any catalog records in *collection*."""
-        return self._db.execute("SELECT 1 FROM draft_edits WHERE collection = ?", (collection,)).fetchone() is not None
-
-    def commit_draft(self) -> int:
-        """Queue the records of a finished import for publication, and return the total number of pending edits."""
-        # Inserting in primary key order appends instead of scattering, which is four times faster for a million rows.
-        self.add_hashed(
-            self._db.execute(
-                "SELECT /* many */ collection, key_hash, key, value FROM draft_edits"
-                " ORDER BY collection, key_hash, rowid"
-            )
-        )
-        self._db.execute("DELETE FROM draft_edits")
-        return self.count()
-
     def add(self, rows: Iterable[PendingEditRow]) -> None:
-        """Queue catalog edits for publication, replacing earlier edits of the same records."""
-        self.add_hashed(map(_add_key_hash, rows))
-
-    def add_hashed(self, rows: Iterable[tuple[str, bytes, bytes, bytes | None]]) -> None:
-        """Queue catalog edits for publication, given as (collection, key hash, key, value) rows.
+        """Queue catalog edits for publication, replacing earlier edits of the same records.
 
         Also updates the inventory index. A listing that the member has unpublished is updated there and not queued.
         """
         remaining = iter(rows)
         while batch := list(islice(remaining, BATCH_ROWS)):
-            withheld = self._inventory.apply_edits([(collection, key, value) for collection, _, key, value in batch])
+            withheld = self._inventory.apply_edits(batch)
             self._db.executemany(
                 "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)",
-                (row for row in batch if row[0] != LISTING or row[2] not in withheld),
+                (_add_key_hash(row) for row in batch if row[0] != LISTING or row[1] not in withheld),
             )
 
     def count(self) -> int:
@@ -99,6 +79,22 @@ class PendingEditTable:
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
         """Return all unpublished edits to one collection (record type) of this member's catalog."""
         return dict(self._db.execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
+
+    def get_many(self, collection: str, key_hashes: list[bytes]) -> dict[bytes, bytes | None]:
+        """Return the unpublished edits of the catalog records with these key hashes, by key."""
+        if not key_hashes:
+            return {}
+        wanted = set(key_hashes)
+        rows = self._db.execute(
+            "SELECT /* many */ key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?",
+            (collection, min(wanted), max(wanted)),
+        )
+        return {key: value for key_hash, key, value in rows if key_hash in wanted}
+
+    def iter_keys(self, collection: str) -> Iterator[bytes]:
+        """Yield the keys of the records in *collection* that have an unpublished edit, ordered by key hash."""
+        sql = "SELECT /* many */ key FROM pending_edits WHERE collection = ? ORDER BY key_hash"
+        yield from (row[0] for row in self._db.execute(sql, (collection,)))
 
     def iter_batches(self) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
         """Yield the pending catalog edits as (collection, changes), by key hash, in batches of at most `BATCH_ROWS`.

@@ -6,7 +6,9 @@ memory.
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
+from hashlib import sha256
 from typing import TYPE_CHECKING, NamedTuple
 
 from coopnode.protocol.catalog.head import StreamId
@@ -29,13 +31,8 @@ class RecordDiff(NamedTuple):
     is_in_draft: bool
 
 
-def diff_draft(
-    tx: Transaction, stream: StreamId, collection: str, *, include_untouched: bool = False
-) -> Iterator[RecordDiff]:
-    """Yield the published value and the new value of each *collection* record in a pending import (the draft).
-
-    With *include_untouched*, also yield the published records that the import does not mention.
-    """
+def diff_draft(tx: Transaction, stream: StreamId, collection: str) -> Iterator[RecordDiff]:
+    """Yield the published value and the new value of each *collection* record in a pending import (the draft)."""
     draft_rows = _deduplicate(tx.pending_edits.iter_draft(collection))
     draft_row = next(draft_rows, None)
     for prefix in tx.catalogs.list_chunk_prefixes(stream, collection):
@@ -47,18 +44,37 @@ def diff_draft(
         while draft_row is not None and draft_row[0] <= high:
             chunk_drafts[draft_row[1]] = draft_row
             draft_row = next(draft_rows, None)
-        if chunk_drafts or include_untouched:
+        if chunk_drafts:
             for key, value in tx.catalogs.get_records_by_prefix(stream, collection, prefix):
                 match = chunk_drafts.pop(key, None)
                 if match is not None:
                     yield RecordDiff(match[0], key, value, match[2], is_in_draft=True)
-                elif include_untouched:
-                    yield RecordDiff(b"", key, value, None, is_in_draft=False)
         for key_hash, key, drafted in chunk_drafts.values():
             yield RecordDiff(key_hash, key, None, drafted, is_in_draft=True)
     while draft_row is not None:
         yield RecordDiff(draft_row[0], draft_row[1], None, draft_row[2], is_in_draft=True)
         draft_row = next(draft_rows, None)
+
+
+def load_own_records(tx: Transaction, stream: StreamId, collection: str, keys: list[bytes]) -> dict[bytes, bytes]:
+    """Return those of the local member's records that exist, including edits that are not published yet.
+
+    Reads each chunk that holds one of the keys once, so it is fastest if they are neighbors in key hash order.
+    """
+    if not keys:
+        return {}
+    hashes, wanted = sorted(sha256(key).digest() for key in keys), set(keys)
+    values: dict[bytes, bytes | None] = {}
+    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection)
+    first, last = (bisect_right(prefixes, key_hash.hex()) for key_hash in (hashes[0], hashes[-1]))
+    for prefix in prefixes[max(0, first - 1) : last]:
+        low, high = get_hash_range(prefix)
+        if bisect_left(hashes, low) < bisect_right(hashes, high):
+            values.update(
+                row for row in tx.catalogs.get_records_by_prefix(stream, collection, prefix) if row[0] in wanted
+            )
+    values |= tx.pending_edits.get_many(collection, hashes)
+    return {key: value for key, value in values.items() if value is not None}
 
 
 def _deduplicate(rows: Iterator[DraftRow]) -> Iterator[DraftRow]:

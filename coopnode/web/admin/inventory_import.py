@@ -1,37 +1,32 @@
 """Inventory upload page, with the same column mapping and report as `coopnode stock import`.
 
-Nothing is imported if a row is invalid, unless the member chooses to skip bad rows. A file that needs column mapping or
-a preview is stored until the next step, one file at a time.
+Nothing is imported if a row is invalid, unless the member chooses to skip bad rows. A file that needs column mapping,
+a preview or a confirmation is stored until the next step, one file at a time.
 """
 
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import shutil
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import TypeVar
 
 import aiohttp
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
 from coopnode.common import i18n
-from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import Message, translate_message
+from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers import column_mapping
+from coopnode.inventory.importers import column_mapping, runner
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.reader import UnknownColumnsError, UnreadableFileError, has_vendor_format, open_table
-from coopnode.inventory.rpc_schemas import (
-    AddImportRows,
-    BeginImport,
-    FinishImport,
-    ImportPreview,
-    KeepUneditedRecords,
-    PreviewImport,
-)
+from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
+from coopnode.inventory.rpc_schemas import GetLastImport
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import csrf
 
@@ -41,26 +36,14 @@ _MAX_FIELD_BYTES = 200
 _UPLOAD_TIMEOUT_S = 15 * 60
 """Limits how long one upload can block others."""
 _DEFAULT_CONTEXT: Json = {
-    "report": None,
+    "outcome": None,
+    "options": None,
     "error_message": "",
-    "imported": False,
-    "preview": None,
     "columns": None,
     "file": "",
+    "undone": False,
 }
-
-
-@dataclass(frozen=True, slots=True)
-class UploadOptions:
-    """Whether to only preview an import, and whether to skip invalid rows."""
-
-    preview: bool
-    skip_bad_rows: bool
-
-    @classmethod
-    def from_form(cls, form: Form) -> UploadOptions:
-        """Read the import options from the upload form."""
-        return cls(form.get("preview") == "1", form.get("skip_bad_rows") == "1")
+T = TypeVar("T")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -77,7 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {})
 
     async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
-        fields = {"fields": column_mapping.FIELD_LABELS}
+        fields = {"fields": column_mapping.FIELD_LABELS, "last_import": await node.execute(GetLastImport())}
         return await admin.render_page(
             request, "admin/inventory_import.html", lambda *_: _DEFAULT_CONTEXT | fields | values, status=status
         )
@@ -94,7 +77,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 return await render(
                     request, {"error_message": translate_message(error) or i18n._("Please upload the file again.")}, 400
                 )
-            return await process_file(request, file, UploadOptions.from_form(form))
+            return await process_file(request, file, form)
 
     async def continue_import(request: web.Request, form: Form) -> web.StreamResponse:
         """Continue an inventory import with the previously uploaded file and the submitted column mapping."""
@@ -115,64 +98,67 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     {**await asyncio.to_thread(_get_column_mapping, admin, file), "error_message": error_message},
                     400,
                 )
-        return await process_file(request, file, UploadOptions.from_form(form))
+        return await process_file(request, file, form)
 
-    async def process_file(request: web.Request, file: Path, options: UploadOptions) -> web.StreamResponse:
-        report = ImportReport()
-        values: Json = {"report": report, "file": file.name}
+    async def process_file(request: web.Request, file: Path, form: Form) -> web.StreamResponse:
+        data_dir = node.context.data_dir
+        options = ImportOptions(
+            node.context.config.currency,
+            keep_going=form.get("skip_bad_rows") == "1",
+            is_complete=form.get("complete") == "1",
+            dry_run=form.get("preview") == "1",
+        )
+
+        def confirm(outcome: ImportOutcome) -> bool:
+            return form.get("confirmed") == _hash_questions(outcome)
+
+        values: Json = {"file": file.name, "options": options}
         try:
-            values["imported"], values["preview"] = await run_import(file, report, options)
-            if options.preview:
-                values |= await asyncio.to_thread(_get_column_mapping, admin, file)
+            outcome = await run_locked(lambda execute: runner.run_import(execute, data_dir, file, options, confirm))
         except UnknownColumnsError:
-            return await render(request, await asyncio.to_thread(_get_column_mapping, admin, file))
-        except (InvalidInputError, UnreadableFileError) as error:
+            return await render(request, values | await asyncio.to_thread(_get_column_mapping, admin, file))
+        except (NodeError, UnreadableFileError) as error:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-            return await render(request, {"error_message": translate_message(error)}, 400)
-        if values["imported"]:
+            status = error.status if isinstance(error, NodeError) else 400
+            return await render(request, {"error_message": translate_message(error)}, status)
+        if outcome.is_imported:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-        return await render(request, values)
+        elif options.dry_run or outcome.questions:
+            values |= await asyncio.to_thread(_get_column_mapping, admin, file)
+        return await render(request, values | {"outcome": outcome, "confirmation": _hash_questions(outcome)})
 
-    async def run_import(file: Path, report: ImportReport, options: UploadOptions) -> tuple[bool, ImportPreview | None]:
-        """Import an inventory file. Return whether it was applied and, for a preview, what would change."""
-        with import_pipeline.acquire_import_lock(node.context.data_dir):
-            await node.execute(BeginImport())
-            try:
-                updated_at_ms, currency = node.context.env.now_ms(), node.context.config.currency
-                saved_mappings = await asyncio.to_thread(import_pipeline.load_column_mappings, node.context.data_dir)
-                records = await asyncio.to_thread(
-                    import_pipeline.read_records,
-                    file,
-                    "auto",
-                    currency,
-                    report,
-                    updated_at_ms,
-                    lookup_mapping=saved_mappings,
-                )
-                batches = import_pipeline.batch_records(records)
-                while batch := await asyncio.to_thread(next, batches, None):
-                    if options.skip_bad_rows or not report.invalid:
-                        await node.execute(AddImportRows(batch))
-                lossy_format = await asyncio.to_thread(
-                    import_pipeline.detect_lossy_format, file, lookup_mapping=saved_mappings
-                )
-                if lossy_format:
-                    await node.execute(KeepUneditedRecords(lossy_format))
-                preview = None
-                if options.preview:
-                    preview = await node.execute(PreviewImport())
-                elif report.imported and (options.skip_bad_rows or not report.invalid):
-                    await node.execute(FinishImport())
-                    return True, None
-            except BaseException:
-                await node.execute(BeginImport())
-                raise
-            await node.execute(BeginImport())
-            return False, preview
+    async def undo_import(request: web.Request, form: Form) -> web.StreamResponse:
+        """Undo the import that the page showed as the last one."""
+        shown_ms = form.get("imported_at_ms", "")
+        imported_at_ms = int(shown_ms) if shown_ms.isdecimal() and len(shown_ms) < 16 else 0
+        try:
+            await run_locked(lambda execute: runner.undo_import(execute, imported_at_ms))
+        except NodeError as error:
+            return await render(request, {"error_message": translate_message(error)}, 409)
+        return await render(request, {"undone": True})
+
+    async def run_locked(work: Callable[[runner.RpcExecutor], T]) -> T:
+        """Run `work` in a thread with the import lock, which it keeps to the end even if the request is canceled."""
+        loop = asyncio.get_running_loop()
+
+        def execute(request: RpcRequest[ResultT]) -> ResultT:
+            return asyncio.run_coroutine_threadsafe(node.execute(request), loop).result()
+
+        def run() -> T:
+            with import_pipeline.acquire_import_lock(node.context.data_dir):
+                return work(execute)
+
+        return await asyncio.to_thread(run)
 
     yield admin.page_route("/admin/stock/import", show_upload_form, Permission.PRODUCTS_WRITE)
     yield admin.upload_route("/admin/stock/import", upload_file, Permission.PRODUCTS_WRITE)
     yield admin.form_route("/admin/stock/import/continue", continue_import, Permission.PRODUCTS_WRITE)
+    yield admin.form_route("/admin/stock/import/undo", undo_import, Permission.PRODUCTS_WRITE)
+
+
+def _hash_questions(outcome: ImportOutcome) -> str:
+    """Identify the questions, so that a confirmation counts only for those that the seller has seen."""
+    return hashlib.sha256("\n".join(map(str, outcome.questions)).encode()).hexdigest()[:32]
 
 
 def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:

@@ -47,7 +47,7 @@ def _declare(
     """Declare an endpoint. *input_type* describes the query string of a GET request, and the body of any other."""
     verb, path = route.split()
     is_mutating = verb != "GET"
-    scopes = [Permission(scope)]
+    scopes = [Permission(name) for name in scope.split()]
     if is_mutating and response_type in _READ_SCOPES:
         scopes.append(_READ_SCOPES[response_type])
     return AdminEndpoint(
@@ -101,6 +101,14 @@ SET_STOCK = _declare(
 CHANGE_STOCK = _declare(
     "change_stock", "POST /stock", "stock:write",
     "Adjust or set the stock of one or more products atomically.", schemas.StockBatchResult, schemas.StockBatchInput,
+)
+IMPORT_PRODUCTS = _declare(
+    "import_products", "POST /imports", "products:write stock:write",
+    "Import a product file, all of it or nothing.", schemas.ImportResult, schemas.ImportInput,
+)
+UNDO_IMPORT = _declare(
+    "undo_import", "POST /imports/undo", "products:write stock:write",
+    "Undo the last import. Later sales and edits are kept.", schemas.UndoneImport,
 )
 LIST_ORDERS = _declare(
     "list_orders", "GET /orders", "orders:read",

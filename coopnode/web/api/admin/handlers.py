@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import base64
+import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import partial
+from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -21,6 +23,9 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.integrations import schemas
 from coopnode.integrations.orders import find_sale, load_admin_order
 from coopnode.integrations.schemas import AdminOrder, AdminProduct, StockLevel
+from coopnode.inventory.importers import runner
+from coopnode.inventory.importers.pipeline import acquire_import_lock
+from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     ChangeStock,
@@ -146,6 +151,46 @@ def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.Stock
     ]
     result = call.execute(ChangeStock(changes, body.stop_at_zero))
     return schemas.StockBatchResult(levels=[_load_stock(call, level.sku) for level in result.levels])
+
+
+def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.ImportResult:
+    data_dir, currency = call.context.data_dir, call.context.config.currency
+    options = runner.ImportOptions(
+        currency, is_complete=body.complete, dry_run=body.dry_run, ignored_columns=body.ignored_columns
+    )
+    with acquire_import_lock(data_dir), tempfile.TemporaryDirectory(prefix="coopnode-") as directory:
+        file = Path(directory) / "API upload"
+        file.write_bytes(body.content.encode())
+        try:
+            outcome = runner.run_import(call.execute, data_dir, file, options, lambda _: body.confirm)
+        except UnreadableFileError as error:
+            raise InvalidInputError(error.message) from error
+    preview, warnings = outcome.preview, [question.translate() for question in outcome.questions]
+    if preview is None:
+        problems = "; ".join(row.translate() for row in outcome.report.bad_rows)
+        raise InvalidInputError("Nothing was changed. Invalid rows: {problems}.", problems=problems)
+    if warnings and not (body.confirm or body.dry_run):
+        raise NodeError(
+            "{warnings} Nothing was changed. To import the file as it is, set 'confirm'.",
+            warnings=" ".join(warnings),
+            code="confirmation_required",
+        )
+    return schemas.ImportResult(
+        created=preview.new,
+        changed=preview.changed,
+        withdrawn=preview.withdrawn,
+        unchanged=preview.unchanged,
+        unknown_skus=preview.unknown_skus,
+        unread_columns=outcome.report.unread_columns,
+        warnings=warnings,
+    )
+
+
+def _undo_import(call: ApiCall, _: object) -> schemas.UndoneImport:
+    with acquire_import_lock(call.context.data_dir):
+        last = runner.undo_import(call.execute).last
+    assert last is not None
+    return schemas.UndoneImport(file_name=last.file_name, imported_at_ms=last.imported_at_ms)
 
 
 def _to_milli(quantity: Quantity | None) -> int | None:
@@ -287,6 +332,8 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     endpoints.GET_STOCK: lambda call, _: _load_stock(call, call.path["sku"]),
     endpoints.SET_STOCK: _set_stock,
     endpoints.CHANGE_STOCK: _change_stock,
+    endpoints.IMPORT_PRODUCTS: _import_products,
+    endpoints.UNDO_IMPORT: _undo_import,
     endpoints.LIST_ORDERS: _list_orders,
     endpoints.GET_ORDER: get_order,
     endpoints.ACCEPT_ORDER: partial(_submit_event, OrderEventKind.ACCEPT),

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from coopnode.core.context import NodeContext
-from coopnode.inventory.importers.operations import STOCK_REFRESH_MS
+from coopnode.inventory.importers.plan import STOCK_REFRESH_MS
 from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport, FinishImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

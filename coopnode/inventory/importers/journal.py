@@ -1,0 +1,241 @@
+"""Apply a planned import, or undo it, in short transactions so that orders can be processed in between.
+
+An import is committed by storing all its changes. They are then applied batch by batch, and after a crash from where it
+stopped. Publishing is paused meanwhile, so buyers see all of the import or none of it.
+
+Each change holds the value that it replaces. What was sold or edited in the meantime is kept by a three-way merge, both
+when applying and when undoing.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable
+from hashlib import sha256
+
+import msgspec
+
+from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import PublisherPhase
+from coopnode.inventory.importers.diff import decode_stock
+from coopnode.inventory.importers.models import PRICE_FIELDS
+from coopnode.inventory.importers.plan import BATCH_RECORDS, ChangeBatch, StockChange
+from coopnode.inventory.price_schedules import drop_ended
+from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products, save_products
+from coopnode.inventory.rpc_schemas import ImportPreview, ImportReport, LastImport
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.encoding import unpack
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+from coopnode.storage.trie.draft_diff import load_own_records
+
+JOURNAL_KEY = "import_journal"
+"""Key in `meta`: the `ImportJournal`."""
+_FIELD_GROUPS = (PRICE_FIELDS | {"deposit_minor"}, {"unit", "pack_milli"}, {"images", "image_urls", "image_alts"})
+"""Listing fields that only make sense together, and are merged as one."""
+
+
+class KnownFile(msgspec.Struct):
+    """The last imported file. Importing it again changes nothing while the inventory has the same version."""
+
+    fingerprint: bytes
+    report: ImportReport
+    preview: ImportPreview
+    valid_until_ms: int
+    inventory_version: bytes = b""
+
+
+class ImportJournal(msgspec.Struct):
+    """The last import that changed anything, and the batches that remain to be applied."""
+
+    last: LastImport | None = None
+    undo_batches: int = 0
+    """The changes of `last` are the batches with numbers below this one."""
+    remaining: tuple[int, int] = (0, 0)
+    """A range of batch numbers, applied from its end. Stock then precedes listings, which is faster to index."""
+    is_undoing: bool = False
+    known_file: KnownFile | None = None
+
+
+def load_journal(tx: Transaction) -> ImportJournal:
+    """Return the journal, which is empty before the first import."""
+    encoded = tx.meta.get(JOURNAL_KEY)
+    return ImportJournal() if encoded is None else msgspec.msgpack.decode(encoded, type=ImportJournal)
+
+
+def save_journal(tx: Transaction, journal: ImportJournal) -> None:
+    """Save the journal, and pause publishing while batches remain."""
+    tx.meta.set(JOURNAL_KEY, msgspec.msgpack.encode(journal))
+    tx.meta.set(PUBLISHING_PAUSED_KEY, b"import" if range(*journal.remaining) else None)
+
+
+def is_applying(tx: Transaction) -> bool:
+    """Return whether an import or an undo has been committed but not completed."""
+    return tx.meta.get(PUBLISHING_PAUSED_KEY) is not None
+
+
+def encode_batch(batch: ChangeBatch) -> bytes:
+    """Encode a batch for `commit_batches`."""
+    return zlib.compress(msgspec.msgpack.encode(batch), 1)
+
+
+def decode_batch(encoded: bytes) -> ChangeBatch:
+    """Decode the result of `encode_batch`."""
+    return msgspec.msgpack.decode(zlib.decompress(encoded), type=ChangeBatch)
+
+
+def commit_batches(
+    tx: Transaction, batches: Iterable[bytes], summary: LastImport | None, known_file: KnownFile | None
+) -> None:
+    """Store an import's changes for `apply_next_batches`. Without a *summary*, the previous import stays undoable."""
+    journal = load_journal(tx) if summary is None else ImportJournal(summary)
+    first = end = journal.undo_batches
+    tx.imports.delete_batches(first)
+    for end, batch in enumerate(batches, first + 1):
+        tx.imports.save_batch(end - 1, batch)
+    journal.remaining, journal.is_undoing, journal.known_file = (first, end), False, known_file
+    if summary is not None:
+        journal.undo_batches = end
+    save_journal(tx, journal)
+
+
+def apply_next_batches(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Apply about `BATCH_RECORDS` committed changes. After the last ones, publish them all."""
+    journal = load_journal(tx)
+    (first, end), applied_count = journal.remaining, 0
+    undo_since_ms = journal.last.imported_at_ms if journal.is_undoing and journal.last else None
+    while end > first and applied_count < BATCH_RECORDS:
+        end -= 1
+        if (encoded := tx.imports.get_batch(end)) is not None:  # it may have been lost with a damaged database
+            batch = decode_batch(encoded)
+            kept_count = apply_batch(tx, context, batch, undo_since_ms)
+            if journal.is_undoing and journal.last:
+                journal.last.kept += kept_count
+            applied_count += len(batch.products) + len(batch.stock)
+    journal.remaining = first, end
+    if end == first and journal.is_undoing:
+        journal.undo_batches = 0
+    save_journal(tx, journal)
+    if end > first:
+        return PostCommit()
+    tx.imports.delete_batches(journal.undo_batches)
+    post_commit = context.publish(tx)
+    if journal.known_file is not None and not journal.known_file.inventory_version:
+        journal.known_file.inventory_version = get_inventory_version(tx, context) or b"unknown"
+        save_journal(tx, journal)
+    return post_commit
+
+
+def complete_import(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Apply all that remains of an interrupted import."""
+    post_commit = PostCommit()
+    while is_applying(tx):
+        post_commit.merge(apply_next_batches(tx, context))
+    return post_commit
+
+
+def get_inventory_version(tx: Transaction, context: NodeContext) -> bytes | None:
+    """Return a hash of all listings and stock, or None if changes are pending or the catalog may be outdated."""
+    stream = tx.catalogs.get_stream(StreamId(context.member_id, STREAM_PUBLIC))
+    if stream is None or context.publisher.phase is not PublisherPhase.READY or tx.pending_edits.count():
+        return None
+    digest = sha256(stream.root)
+    for key, value in tx.inventory.iter_unpublished():
+        digest.update(key + value)
+    return digest.digest()
+
+
+# Three-way merge
+
+
+def apply_batch(tx: Transaction, context: NodeContext, batch: ChangeBatch, undo_since_ms: int | None = None) -> int:
+    """Queue a batch of changes, or their reverse if *undo_since_ms* is the time of their import.
+
+    Returns the number of records in which a later sale or edit was kept.
+    """
+    now_ms, is_undo, kept_count = context.env.now_ms(), undo_since_ms is not None, 0
+    states = load_products(tx, context, [key for key, _, _ in batch.products], now_ms)
+    products: list[ProductChange] = []
+    for key, before, after in batch.products:
+        if is_undo and before == after:
+            continue
+        base, target = (after, before) if is_undo else (before, after)
+        if (current := states.get(key)) != base:
+            merged = _merge_product(key, _drop_ended(base, now_ms), _drop_ended(target, now_ms), current)
+            kept_count += merged != _drop_ended(target, now_ms)
+            target = merged
+        if target is not None or current is not None:
+            products.append((key, current, target))
+    save_products(tx, products, now_ms)
+
+    stream = StreamId(context.member_id, STREAM_PUBLIC)
+    values = load_own_records(tx, stream, STOCK, [key for key, _, _ in batch.stock])
+    rows = []
+    for key, old, new in batch.stock:
+        if is_undo and _get_level(old) == _get_level(new):
+            continue
+        value = old if is_undo else new
+        if is_undo or values.get(key) != old:
+            change = (key, new, old) if is_undo else (key, old, new)
+            value = _merge_stock(tx, change, values.get(key), undo_since_ms, now_ms)
+            kept_count += _get_level(value) != _get_level(change[2])
+        rows.append((STOCK, key, value))
+    tx.pending_edits.add(rows)
+    return kept_count
+
+
+def _drop_ended(state: ProductState | None, now_ms: int) -> ProductState | None:
+    return state and ProductState(state.listing, drop_ended(state.periods, now_ms), state.visibility)
+
+
+def _merge_product(
+    key: bytes, base: ProductState | None, target: ProductState | None, current: ProductState | None
+) -> ProductState | None:
+    """Change a product from *base* to *target*, except where *current* already differs from *base*."""
+    if current == base:
+        return target
+    if base is None or current is None:
+        return current
+    if target is None:  # deleting it would lose the seller's edits
+        return ProductState(current.listing, current.periods, current.visibility or Visibility.WITHDRAWN)
+    old, new, listing = unpack(base.listing), unpack(target.listing), unpack(current.listing)
+    edited = {name for name in {*old, *listing} if old.get(name) != listing.get(name)}
+    edited = edited.union(*(group for group in _FIELD_GROUPS if not edited.isdisjoint(group)))
+    merged = {name: value for name, value in new.items() if name not in edited}
+    try:
+        value = records.encode_record(LISTING, key, merged | {name: listing[name] for name in edited & listing.keys()})
+    except ProtocolError:
+        value = current.listing
+    return ProductState(
+        value,
+        target.periods if current.periods == base.periods else current.periods,
+        target.visibility if current.visibility == base.visibility else current.visibility,
+    )
+
+
+def _merge_stock(
+    tx: Transaction, change: StockChange, current: bytes | None, undo_since_ms: int | None, now_ms: int
+) -> bytes | None:
+    """Return the new stock less what was sold meanwhile. Stock that was changed in any other way is kept."""
+    key, base, target = change
+    (base_milli, _), (target_milli, _), (current_milli, _) = map(_get_level, (base, target, current))
+    if _get_level(current) == _get_level(base):
+        # Sales do not show in stock that is not counted, so the orders must tell.
+        is_untracked = undo_since_ms is not None and base_milli is None and target_milli and key.endswith(b"\0")
+        sold_milli = tx.imports.get_sold_milli(key[:-1].decode(), undo_since_ms or 0) if is_untracked else 0
+    elif base_milli is not None and current_milli is not None and current_milli < base_milli and target is not None:
+        sold_milli = base_milli - current_milli
+    else:
+        return current
+    if not sold_milli or target_milli is None:
+        return target
+    stock = {"quantity_milli": max(0, target_milli - sold_milli), "updated_at_ms": now_ms}
+    return records.encode_record(STOCK, key, stock)
+
+
+def _get_level(value: bytes | None) -> tuple[int | None, bool | None]:
+    return (None, None) if value is None else decode_stock(value).level

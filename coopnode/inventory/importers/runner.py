@@ -1,0 +1,179 @@
+"""Import a file from start to finish. The command line, the import page and the API all use this.
+
+The file is read here and sent to the node in batches. Nothing changes before every row has been read and every question
+answered.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Protocol
+
+from coopnode import __version__
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import ResultT, RpcRequest
+from coopnode.inventory.importers import pipeline
+from coopnode.inventory.rpc_schemas import (
+    AddImportRows,
+    BeginImport,
+    CommitImport,
+    ContinueImport,
+    ImportPreview,
+    ImportReport,
+    ImportStatus,
+    PreviewImport,
+    UndoImport,
+)
+
+MAX_UNREAD_COLUMNS = 200
+
+
+class RpcExecutor(Protocol):
+    """Runs an RPC operation on the node and waits for its result."""
+
+    def __call__(self, request: RpcRequest[ResultT], /) -> ResultT: ...
+
+
+@dataclass(frozen=True, slots=True)
+class ImportOptions:
+    """How to import a file."""
+
+    currency: str
+    """For prices without one."""
+    format_name: str = "auto"
+    keep_going: bool = False
+    """Import the valid rows even if some are invalid."""
+    is_complete: bool = False
+    """The file is the complete range: withdraw the products that it lacks."""
+    dry_run: bool = False
+    ignored_columns: tuple[str, ...] = ()
+    """Unread columns not to ask about."""
+
+
+@dataclass(slots=True)
+class ImportOutcome:
+    """What an import did, or would have done."""
+
+    report: ImportReport = field(default_factory=ImportReport)
+    preview: ImportPreview | None = None
+    """None if invalid rows stopped the import."""
+    questions: list[Message] = field(default_factory=list)
+    """What the seller had to confirm."""
+    status: ImportStatus | None = None
+    """None if nothing was imported."""
+
+    @property
+    def is_imported(self) -> bool:
+        """Whether the inventory now matches the file."""
+        return self.status is not None
+
+
+def run_import(
+    execute: RpcExecutor,
+    data_dir: DataDirectory,
+    file: Path,
+    options: ImportOptions,
+    confirm: Callable[[ImportOutcome], bool],
+    on_rows: Callable[[int], None] = lambda _: None,
+) -> ImportOutcome:
+    """Import a file, all of it or nothing. The caller holds `pipeline.acquire_import_lock`.
+
+    *confirm* is called if there are questions, and returns whether to go on. *on_rows* is told how many more rows have
+    been read.
+
+    Raises:
+        UnreadableFileError: The file as a whole cannot be read.
+        NodeError: The node rejected the import, or the file changed while it was being read.
+    """
+    fingerprint = _compute_fingerprint(data_dir, file, options)
+    started = execute(BeginImport(b"" if options.dry_run else fingerprint))
+    if started.report is not None:
+        return ImportOutcome(started.report, started.preview, status=execute(ContinueImport()))
+    try:
+        outcome = _prepare(execute, data_dir, file, options, started.now_ms, on_rows)
+        if fingerprint != _compute_fingerprint(data_dir, file, options):
+            raise NodeError("The file changed while it was being read. Try again when it is complete.")
+        has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
+        if outcome.preview and has_rows and not options.dry_run and (not outcome.questions or confirm(outcome)):
+            name = "".join(filter(str.isprintable, file.name))
+            status = execute(CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
+            outcome.status = _wait_until_applied(execute, status)
+            return outcome
+    except Exception:
+        # Preserve the original error. A leftover draft is discarded by the next start or import.
+        with suppress(Exception):
+            execute(BeginImport())
+        raise
+    execute(BeginImport())
+    return outcome
+
+
+def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> ImportStatus:
+    """Reverse the last import; see `UndoImport`. The caller holds `pipeline.acquire_import_lock`."""
+    return _wait_until_applied(execute, execute(UndoImport(imported_at_ms)))
+
+
+def _prepare(
+    execute: RpcExecutor,
+    data_dir: DataDirectory,
+    file: Path,
+    options: ImportOptions,
+    now_ms: int,
+    on_rows: Callable[[int], None],
+) -> ImportOutcome:
+    """Send the file's rows to the node and find out what they would change."""
+    from coopnode.inventory.importers import reader, unread_columns  # imported lazily to keep startup fast
+
+    outcome, lookup_mapping = ImportOutcome(), pipeline.load_column_mappings(data_dir, file)
+    opened = reader.open_import_file(
+        file, format_name=options.format_name, currency=options.currency, lookup_mapping=lookup_mapping
+    )
+    report, row_count = outcome.report, 0
+    # An invalid row may be one of the products that seem to be missing.
+    can_skip = options.keep_going and not options.is_complete
+    for batch in pipeline.batch_records(pipeline.iter_valid_records(opened.rows, report, now_ms)):
+        if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
+            execute(AddImportRows(batch))
+        on_rows(report.imported + report.invalid + report.skipped - row_count)
+        row_count = report.imported + report.invalid + report.skipped
+    unread = {column.name: column for column in opened.find_unread() if column.name}
+    report.unread_columns = list(unread)[:MAX_UNREAD_COLUMNS]
+    if report.invalid and not can_skip:
+        return outcome
+    ignored = {name.casefold() for name in options.ignored_columns}
+    columns = [column for name, column in unread.items() if name.casefold() not in ignored]
+    outcome.questions = list(unread_columns.ask_about_columns(opened.source, columns, options.currency))
+    is_complete = options.is_complete and report.imported > 0
+    outcome.preview = execute(PreviewImport(opened.format_name, is_complete))
+    outcome.questions += outcome.preview.warnings
+    return outcome
+
+
+def _wait_until_applied(execute: RpcExecutor, status: ImportStatus) -> ImportStatus:
+    try:
+        while status.remaining_batches:
+            status = execute(ContinueImport())
+    except NodeError as error:
+        raise NodeError(
+            "The import was accepted but interrupted, and will be completed automatically. {reason}",
+            reason=error.message,
+        ) from error
+    return status
+
+
+def _compute_fingerprint(data_dir: DataDirectory, file: Path, options: ImportOptions) -> bytes:
+    """Hash the file and everything that affects how it is read."""
+    digest = hashlib.sha256(repr((__version__, file.suffix, options)).encode(errors="replace"))
+    for path in (file, file.with_name(file.name + pipeline.SIDECAR_SUFFIX), data_dir.columns, data_dir.config):
+        try:
+            with path.open("rb") as stream:
+                digest.update(hashlib.file_digest(stream, "sha256").digest())
+        except OSError:  # the reader reports it, unless the file is optional
+            digest.update(b"-")
+    return digest.digest()

@@ -1,0 +1,42 @@
+"""Background inventory tasks: change dated prices on time, and complete an interrupted import."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.feeds.node_interface import FeedHost
+from coopnode.inventory.importers import journal
+from coopnode.inventory.product_states import apply_due_prices
+from coopnode.storage import Transaction
+
+MAX_WAIT_S = 2.0
+"""How soon a new price schedule, or an import whose client has gone, is noticed."""
+
+
+def get_wait_s(tx: Transaction, context: NodeContext) -> float:
+    """Return the time until `run_due_work` has something to do, up to `MAX_WAIT_S`. Zero means now."""
+    due_ms = 0 if journal.is_applying(tx) else tx.imports.get_next_price_change_ms()
+    return MAX_WAIT_S if due_ms is None else min(MAX_WAIT_S, max(0, due_ms - context.env.now_ms()) / 1_000)
+
+
+def run_due_work(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Do as much of the work that is due as fits in a short transaction."""
+    return journal.apply_next_batches(tx, context) if journal.is_applying(tx) else apply_due_prices(tx, context)
+
+
+def catch_up(context: NodeContext) -> None:
+    """Do all work that is due, in a data directory whose node is not running."""
+    while not context.database.read(get_wait_s, context):
+        context.mark_announced(context.write(run_due_work, context))
+
+
+async def run_inventory_tasks(host: FeedHost, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+    """Do the work whenever it is due, starting with what became due while the node was off. Runs forever."""
+    while True:
+        if wait_s := await host.read(lambda tx: get_wait_s(tx, host.context)):
+            await sleep(wait_s)
+        else:
+            await host.run_action(lambda tx: (None, run_due_work(tx, host.context)))

@@ -1,0 +1,99 @@
+"""Dated prices: which of a product's prices applies at a given time.
+
+The catalog holds only the price that applies now. The regular price and the periods stay on the seller's node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from coopnode.common.schemas import Json
+from coopnode.inventory.importers.models import PRICE_FIELDS
+
+FOREVER_MS = 2**53
+PRICE_DEFAULTS: Json = {"tax_included": True, "base_quantity": 1}
+"""What a listing means if it lacks these fields."""
+
+
+class PricePeriod(Struct, frozen=True, array_like=True):
+    """A price that applies from `from_ms` until just before `until_ms`."""
+
+    price: Json
+    """The `PRICE_FIELDS` of the listing record."""
+    from_ms: int
+    until_ms: int
+    is_sale: bool
+
+    def is_running(self, now_ms: int) -> bool:
+        """Return whether the period includes this time."""
+        return self.from_ms <= now_ms < self.until_ms
+
+
+class PriceSchedule(Struct, frozen=True, array_like=True):
+    """A product's regular price and periods, and the price that they gave it at `applied_at_ms`."""
+
+    regular: Json
+    periods: tuple[PricePeriod, ...]
+    applied: Json
+    applied_at_ms: int
+
+    def reconcile(self, current: Json) -> tuple[Json, tuple[PricePeriod, ...]]:
+        """Return the regular price and the periods, given the price that the listing has now.
+
+        An amount that the seller has set by hand becomes the regular price, and ends the periods that were running.
+        """
+        if get_amount(current) != get_amount(self.applied):
+            return current, tuple(period for period in self.periods if not period.is_running(self.applied_at_ms))
+        edited = {name for name in PRICE_FIELDS if current.get(name) != self.applied.get(name)}
+        regular = {name: value for name, value in self.regular.items() if name not in edited}
+        regular |= {name: current[name] for name in edited & current.keys()}
+        if "price_minor" not in regular:
+            regular.pop("price_tiers", None)
+        return regular, self.periods
+
+
+def get_price(listing: Json) -> Json:
+    """Return the fields of a listing that make up its price."""
+    return {name: value for name, value in listing.items() if name in PRICE_FIELDS}
+
+
+def replace_price(listing: Json, price: Json) -> Json:
+    """Return the listing with another price, or without one if *price* is empty."""
+    return {name: value for name, value in listing.items() if name not in PRICE_FIELDS} | price
+
+
+def get_amount(price: Json) -> tuple[int | None, str | None]:
+    """Return the amount in minor units and the currency of a price or listing."""
+    return price.get("price_minor"), price.get("currency")
+
+
+def select_price(regular: Json, periods: Iterable[PricePeriod], now_ms: int) -> Json:
+    """Return the price that applies: that of the last running period, or else the regular one."""
+    price = regular
+    for period in periods:
+        if not period.is_running(now_ms):
+            continue
+        if not period.is_sale or "price_minor" not in price or _get_basis(price) != _get_basis(period.price):
+            price = period.price
+        elif period.price["price_minor"] < price["price_minor"]:
+            # A sale must not make large quantities dearer.
+            tiers = [tier for tier in price.get("price_tiers", ()) if tier[1] < period.price["price_minor"]]
+            price = ({"price_tiers": tiers} if tiers else {}) | period.price
+    return price
+
+
+def find_next_change_ms(periods: Iterable[PricePeriod], now_ms: int) -> int:
+    """Return the next time at which a period begins or ends, or `FOREVER_MS`."""
+    bounds = (bound for period in periods for bound in (period.from_ms, period.until_ms))
+    return min((bound for bound in bounds if bound > now_ms), default=FOREVER_MS)
+
+
+def drop_ended(periods: Iterable[PricePeriod], now_ms: int) -> tuple[PricePeriod, ...]:
+    """Return the periods that are running or yet to begin."""
+    return tuple(period for period in periods if period.until_ms > now_ms)
+
+
+def _get_basis(price: Json) -> tuple[object, ...]:
+    return price["currency"], *(price.get(name, default) for name, default in PRICE_DEFAULTS.items())

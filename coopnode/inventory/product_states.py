@@ -1,0 +1,104 @@
+"""Read and write products in bulk, each as one value: its listing, its dated prices and whether it is on sale.
+
+The value does not depend on the time, so it can be compared and restored later. The price that applies is derived
+whenever the product is saved.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import IntEnum
+
+import msgspec
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory import price_schedules
+from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_price, replace_price
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.encoding import encode, unpack
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+from coopnode.storage.trie.draft_diff import load_own_records
+
+MAX_PRICE_CHANGES = 1_000
+"""The number of due prices that one transaction changes."""
+
+
+class Visibility(IntEnum):
+    """Whether buyers see a product and, if not, who decided that."""
+
+    ON_SALE = 0
+    UNPUBLISHED = 1
+    """By the seller. No import publishes it again."""
+    WITHDRAWN = 2
+    """By an import."""
+
+
+class ProductState(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A product, apart from its stock."""
+
+    listing: bytes
+    """The encoded listing record, with the regular price."""
+    periods: tuple[PricePeriod, ...] = ()
+    visibility: Visibility = Visibility.ON_SALE
+
+    def get_record(self, now_ms: int) -> bytes:
+        """Return the encoded listing record with the price that applies at this time."""
+        if not self.periods:
+            return self.listing
+        listing = unpack(self.listing)
+        return encode(replace_price(listing, price_schedules.select_price(get_price(listing), self.periods, now_ms)))
+
+
+ProductChange = tuple[bytes, ProductState | None, ProductState | None]
+"""(record key, state before, state after). None means that the product does not exist."""
+
+
+def load_products(tx: Transaction, context: NodeContext, keys: list[bytes], now_ms: int) -> dict[bytes, ProductState]:
+    """Return those of the products that exist, by record key. Fastest if the keys are neighbors in key hash order."""
+    values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), LISTING, keys)
+    states = {key: ProductState(value) for key, value in values.items()}
+    for key, value, is_withdrawn in tx.inventory.list_unpublished(keys):
+        states[key] = ProductState(value, (), Visibility.WITHDRAWN if is_withdrawn else Visibility.UNPUBLISHED)
+    for key, encoded in tx.imports.get_schedules(list(states)).items():
+        listing = unpack(states[key].listing)
+        regular, periods = msgspec.msgpack.decode(encoded, type=PriceSchedule).reconcile(get_price(listing))
+        states[key] = ProductState(
+            encode(replace_price(listing, regular)), price_schedules.drop_ended(periods, now_ms), states[key].visibility
+        )
+    return states
+
+
+def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int) -> None:
+    """Queue changes whose first state is the current one. The caller publishes them."""
+    rows: list[tuple[str, bytes, bytes | None]] = []
+    unscheduled = []
+    for key, current, state in changes:
+        value = None if state is None else state.get_record(now_ms)
+        if state is not None and value is not None and state.periods:
+            schedule = PriceSchedule(get_price(unpack(state.listing)), state.periods, get_price(unpack(value)), now_ms)
+            next_change_ms = price_schedules.find_next_change_ms(state.periods, now_ms)
+            tx.imports.save_schedule(key, next_change_ms, msgspec.msgpack.encode(schedule))
+        else:
+            unscheduled.append(key)
+        if state is not None and value is not None and state.visibility:
+            tx.inventory.save_unpublished(key, value)
+            tx.inventory.set_withdrawn(key, is_withdrawn=state.visibility is Visibility.WITHDRAWN)
+            value = None
+        elif current is not None and current.visibility:
+            tx.inventory.delete_unpublished(key)
+        rows.append((LISTING, key, value))
+    tx.imports.delete_schedules(unscheduled)
+    tx.pending_edits.add(rows)
+
+
+def apply_due_prices(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Publish the prices of up to `MAX_PRICE_CHANGES` products for which a period has begun or ended."""
+    now_ms = context.env.now_ms()
+    keys = tx.imports.list_due_schedules(now_ms, MAX_PRICE_CHANGES)
+    states = load_products(tx, context, keys, now_ms)
+    tx.imports.delete_schedules(key for key in keys if key not in states)
+    save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)
+    return context.publish(tx)
