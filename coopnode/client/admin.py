@@ -97,6 +97,14 @@ class AdminClient:
         batch = schemas.StockBatchInput(changes=changes, stop_at_zero=stop_at_zero)
         return self.call(endpoints.CHANGE_STOCK, batch, idempotency_key).levels
 
+    def import_products(self, content: str, **options: Any) -> schemas.ImportResult:
+        """Import the text of a product file. *options* are the other fields of `ImportInput`."""
+        return self.call(endpoints.IMPORT_PRODUCTS, schemas.ImportInput(content=content, **options))
+
+    def undo_import(self) -> schemas.UndoneImport:
+        """Undo the last import."""
+        return self.call(endpoints.UNDO_IMPORT)
+
     # Orders
 
     def list_orders(self, **filters: Any) -> Iterator[AdminOrder]:

@@ -53,7 +53,7 @@ T = TypeVar("T")
 LAST_VERSION_KEY = "last_software_version"
 """Key in `meta`: the software version that last opened this data directory."""
 PUBLISHING_PAUSED_KEY = "publishing_paused"
-"""Key in `meta`: set while a change that takes several transactions is being queued, so that none of it is published."""
+"""Key in `meta`: set while a change is queued in several transactions, so that no part is published alone."""
 DAY_MS = 24 * 3600 * 1000
 NO_MESSAGING_FIELDS: Mapping[str, Any] = {"relays": []}
 """Messaging fields in the published contact details of a node that accepts no direct messages."""

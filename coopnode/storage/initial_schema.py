@@ -143,7 +143,7 @@ CREATE TABLE pending_edits (
     PRIMARY KEY (collection, key_hash)
 ) STRICT, WITHOUT ROWID;
 
--- An import in progress. A listing's value may be a patch; see inventory.importers.patches.
+-- An import in progress. A listing's value may be a patch (inventory.importers.patches).
 CREATE TABLE draft_edits (
     collection TEXT NOT NULL,
     key_hash BLOB NOT NULL,

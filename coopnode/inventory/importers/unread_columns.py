@@ -11,28 +11,7 @@ from coopnode.inventory.importers.tables import TableRow, TableSource
 
 _MAX_EXAMPLE_CHARS = 30
 _NEUTRAL_VALUE = re.compile(r"|-|0+([.,]0+)? ?%?")
-_COMMON_CURRENCIES = frozenset(
-    [
-        "EUR",
-        "USD",
-        "GBP",
-        "CHF",
-        "JPY",
-        "CAD",
-        "AUD",
-        "NZD",
-        "SEK",
-        "NOK",
-        "DKK",
-        "PLN",
-        "CZK",
-        "HUF",
-        "CNY",
-        "INR",
-        "BRL",
-        "MXN",
-    ]
-)
+_CURRENCY_CODE = re.compile("EUR|USD|GBP|CHF|JPY|CAD|AUD|NZD|SEK|NOK|DKK|PLN|CZK|HUF|CNY|INR|BRL|MXN")
 _UNRELATED = re.compile(
     r"\b(cost|purchase|supplier|vendor|reorder|min|minimum|max|maximum|low|safety|alert|tax|vat|seo|meta|image|date"
     r"|location|ek|achat|fournisseur)\b|einkauf|lieferant|mindest|melde|lagerort|lagerplatz"
@@ -69,7 +48,7 @@ def ask_about_columns(source: object, unread: Collection[UnreadColumn], currency
     examples = _find_examples(source, meanings, currency) if isinstance(source, TableSource) else {}
     for name, meaning in meanings.items():
         example = examples.get(name)
-        if example in _COMMON_CURRENCIES:
+        if example and _CURRENCY_CODE.fullmatch(example):
             meaning = _SUSPICIOUS_NAMES[0][1]
         if meaning is not None and example is None:
             yield Message("'{column}' is not read, but looks like {meaning}.", column=name, meaning=meaning)

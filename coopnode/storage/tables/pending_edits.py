@@ -86,7 +86,8 @@ class PendingEditTable:
             return {}
         wanted = set(key_hashes)
         rows = self._db.execute(
-            "SELECT /* many */ key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?",
+            "SELECT /* many */ key_hash, key, value FROM pending_edits"
+            " WHERE collection = ? AND key_hash BETWEEN ? AND ?",
             (collection, min(wanted), max(wanted)),
         )
         return {key: value for key_hash, key, value in rows if key_hash in wanted}

@@ -10,7 +10,7 @@ from coopnode.cli.rpc_local import LocalRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.rpc import RpcRequest
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.rpc_schemas import FinishImport
+from coopnode.inventory.rpc_schemas import CommitImport
 from tests.unit.cli.runner import CSV_HEADER, INVALID_CSV, VALID_CSV, NodeCli
 
 EXAMPLE_INVENTORIES = Path(__file__).parents[3] / "examples" / "stocks"
@@ -49,7 +49,10 @@ def test_keep_going_imports_valid_rows(member: NodeCli) -> None:
     result = member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going")
     assert result.exit_code == 0
     assert result.stderr.startswith("row 3: ")
-    assert result.stdout == "2 products imported, 2 invalid rows skipped.\n"
+    assert result.stdout.splitlines() == [
+        "2 new, 0 changed, 0 withdrawn, 0 unchanged.",
+        "2 products imported, 2 invalid rows skipped.",
+    ]
     assert member.list_skus() == ["A1", "D4"]
 
 
@@ -67,7 +70,7 @@ def test_dry_run_changes_nothing(member: NodeCli) -> None:
         "     sku  title     price  stock  also changed",
         "new  A1   Bread  4.20 EUR     12",
         "new  B2   Flour  1.10 EUR    2.5",
-        "2 new, 0 changed, 0 not in the file, 0 unchanged. Products not in the file are kept.",
+        "2 new, 0 changed, 0 withdrawn, 0 unchanged.",
         "2 products would be imported.",
     ]
     assert "2 invalid rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV), "--dry-run")
@@ -130,8 +133,8 @@ def test_import_replaces_matching_skus_and_keeps_others(member: NodeCli) -> None
 def test_file_with_only_invalid_rows(member: NodeCli) -> None:
     path = member.write_file(CSV_HEADER + "A1,,4.20,EUR,12\n")
     assert "1 invalid row: nothing was changed" in member.run_failing("stock", "import", path)
-    assert (
-        member.invoke("stock", "import", path, "--keep-going").stdout == "0 products imported, 1 invalid row skipped.\n"
+    assert member.invoke("stock", "import", path, "--keep-going").stdout.endswith(
+        "0 products imported, 1 invalid row skipped.\n"
     )
 
 
@@ -165,7 +168,7 @@ def test_configured_currency_is_the_default(member: NodeCli) -> None:
     path = member.write_file("sku,title,price\nA1,Bread,420\n")
     member.invoke("stock", "import", path, COOPNODE_CURRENCY="JPY")
     assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "420 JPY"
-    member.invoke("stock", "import", path, "--currency", "KWD")
+    member.invoke("stock", "import", path, "--currency", "KWD", "--yes")
     assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "420.000 KWD"
 
 
@@ -191,7 +194,7 @@ def test_interrupted_import_leaves_no_changes(member: NodeCli, monkeypatch: pyte
     execute = LocalRpcClient.execute
 
     def interrupted(self: LocalRpcClient, request: RpcRequest[object]) -> object:
-        if isinstance(request, FinishImport):
+        if isinstance(request, CommitImport):
             raise PowerCutError
         return execute(self, request)
 
@@ -269,7 +272,7 @@ def test_sidecar_file_defines_column_mapping(member: NodeCli) -> None:
 def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) -> None:
     products, inventory = (str(POS_EXPORT.with_name(f"shopify-{name}.csv")) for name in ("products", "inventory"))
     result = member.invoke("stock", "import", inventory)
-    assert "3 quantities skipped: unknown SKU." in result.stderr
+    assert "2 unknown SKUs skipped: SH-L, SH-M." in result.stderr
     assert member.list_skus() == []
     member.invoke("stock", "import", products)
     assert member.run_json("stock", "import", inventory)["published_records"] == 3

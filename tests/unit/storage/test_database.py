@@ -57,6 +57,8 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
             "blocks",
             "pending_edits",
             "draft_edits",
+            "import_batches",
+            "price_schedules",
             "rejections",
         } <= table_names
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.inventory.importers import reimport_protection
 from tests.unit.cli.runner import NodeCli
 
 STOCK = "sku,title,price,quantity,tags\nA1,Bread,4.20,12,sour\nB2,Flour,1.10,5,white\n"
@@ -40,7 +40,7 @@ def test_reimport_loses_quantities_without_round_trip_detection(
     member.invoke("stock", "import", member.write_file(STOCK))
     feed = tmp_path / "feed.xml"
     member.invoke("stock", "export", str(feed))
-    monkeypatch.setattr(import_pipeline, "detect_lossy_format", lambda *_, **__: "")
+    monkeypatch.setattr(reimport_protection, "EXPORT_FORMATS", {})
     member.invoke("stock", "import", str(feed))
     assert get_quantities(member) == {"A1": None, "B2": None}
 

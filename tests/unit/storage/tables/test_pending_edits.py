@@ -31,23 +31,12 @@ def test_last_edit_of_key_wins(store: Database) -> None:
     assert store.read(lambda tx: tx.pending_edits.count()) == 0
 
 
-def test_import_is_atomic(store: Database) -> None:
+def test_draft_is_separate_from_pending_edits(store: Database) -> None:
     store.write(lambda tx: tx.pending_edits.add([("listing", b"a", b"edited by hand")]))
-    store.write(lambda tx: tx.pending_edits.add_to_draft([("listing", b"b", b"broken off")]))
-    store.close()
-    reopened = open_database(store.path)
-    assert reopened.read(lambda tx: tx.pending_edits.count()) == 1
-    reopened.write(lambda tx: tx.pending_edits.begin_draft())
-    rows = [("listing", b"a", b"first row"), ("listing", b"c", b"c"), ("listing", b"a", b"last row")]
-    reopened.write(lambda tx: tx.pending_edits.add_to_draft(rows[:1]))
-    reopened.write(lambda tx: tx.pending_edits.add_to_draft(rows[1:]))
-    assert reopened.write(lambda tx: tx.pending_edits.commit_draft()) == 2
-    assert reopened.read(lambda tx: tx.pending_edits.get_collection_edits("listing")) == {
-        b"a": b"last row",
-        b"c": b"c",
-    }
-    assert reopened.write(lambda tx: tx.pending_edits.commit_draft()) == 2
-    reopened.close()
+    store.write(lambda tx: tx.pending_edits.add_to_draft([("listing", b"a", b"first"), ("listing", b"a", b"last")]))
+    assert store.read(lambda tx: [row[2] for row in tx.pending_edits.iter_draft("listing")]) == [b"first", b"last"]
+    store.write(lambda tx: tx.pending_edits.begin_draft())
+    assert store.read(lambda tx: list(tx.pending_edits.iter_all())) == [("listing", b"a", b"edited by hand")]
 
 
 def test_parts_cover_each_row_once_in_key_hash_order(store: Database) -> None:

@@ -382,7 +382,7 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     # The mapping is remembered for the next file with these columns.
     again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", preview="1")
     rendered = parse_page(await send("", again)).text
-    assert "1 changed · 0 unchanged · 1 not in the file" in rendered.replace("\n", " ")
+    assert "1 changed · 0 withdrawn · 0 unchanged · 1 not in the file" in rendered.replace("\n", " ")
 
 
 async def test_known_formats_need_no_column_mapping(node: RunningNode, member: AdminSession) -> None:
