@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from coopnode.core.context import NodeContext
+from coopnode.common.lazy_imports import lazy_imports
+from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds.node_interface import FeedHost
-from coopnode.inventory.importers import journal
-from coopnode.inventory.product_states import apply_due_prices
 from coopnode.storage import Transaction
+
+with lazy_imports():
+    from coopnode.inventory import product_states
+    from coopnode.inventory.importers import journal
 
 MAX_WAIT_S = 2.0
 """How soon a new price schedule, or an import whose client has gone, is noticed."""
@@ -18,13 +21,17 @@ MAX_WAIT_S = 2.0
 
 def get_wait_s(tx: Transaction, context: NodeContext) -> float:
     """Return the time until `run_due_work` has something to do, up to `MAX_WAIT_S`. Zero means now."""
-    due_ms = 0 if journal.is_applying(tx) else tx.imports.get_next_price_change_ms()
+    due_ms = 0 if tx.meta.get(PUBLISHING_PAUSED_KEY) else tx.imports.get_next_price_change_ms()
     return MAX_WAIT_S if due_ms is None else min(MAX_WAIT_S, max(0, due_ms - context.env.now_ms()) / 1_000)
 
 
 def run_due_work(tx: Transaction, context: NodeContext) -> PostCommit:
     """Do as much of the work that is due as fits in a short transaction."""
-    return journal.apply_next_batches(tx, context) if journal.is_applying(tx) else apply_due_prices(tx, context)
+    return (
+        journal.apply_next_batches(tx, context)
+        if journal.is_applying(tx)
+        else product_states.apply_due_prices(tx, context)
+    )
 
 
 def catch_up(context: NodeContext) -> None:

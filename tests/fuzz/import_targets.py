@@ -31,6 +31,7 @@ from coopnode.inventory.importers.formats.ndjson import NdjsonSource
 from coopnode.inventory.importers.html_tables import open_html_table
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.json_reader import open_json
+from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.reader import FORMATS, BadRow, ImportFormat, RowResult, UnknownColumnsError
 from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, open_xml
@@ -61,6 +62,10 @@ def _import_case(case: FuzzCase) -> str:
     """Import a file as `coopnode stock import` does, accepting any proposed column mapping."""
     with patch.object(spreadsheets, "_extract_sheets", spreadsheet_worker.convert_spreadsheet):
         return _import_file(write_scratch_file(case["data"], case["name"]))
+
+
+def _validate_rows(rows: Iterator[RowResult], updated_at_ms: int) -> Iterator[RowResult]:
+    return (row for row, _ in encode_rows(rows, updated_at_ms))
 
 
 def _import_file(file: Path) -> str:
@@ -217,7 +222,7 @@ def _format_target(import_format: ImportFormat) -> FuzzTarget:
         source = _build_source(import_format, case)
         if not import_format.matches(source.names):
             return "format not recognized"
-        return _summarize(import_reader._validate_rows(import_format.read(source, "EUR"), 1))
+        return _summarize(_validate_rows(import_format.read(source, "EUR"), 1))
 
     fields = ("data", "elements", "headers", *["rows"] * 5)
     return FuzzTarget(
@@ -250,7 +255,7 @@ def _shop_target(kind: str, secret: str, make_fake_shop: Callable[[], Any]) -> F
             with_retries(connectors.create_connector(feed, secret).fetch_listings("EUR")), respond
         )
         return _summarize(
-            import_reader._validate_rows((replace(listing, row=1) for listing in listings), 1)
+            _validate_rows((replace(listing, row=1) for listing in listings), 1)
         )  # Shop IDs are not row numbers.
 
     def record_seeds() -> list[FuzzCase]:

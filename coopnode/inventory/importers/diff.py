@@ -126,7 +126,7 @@ class ImportDiff:
         example = self._examples["new"].get(sku) or (None if is_same else self._examples["changed"].get(sku))
         # With several locations, show the first that differs.
         if example is not None and example.quantity is None:
-            example.quantity, example.quantity_before = (stock and str(stock) for stock in (after, before))
+            example.quantity, example.quantity_before = (str(stock) if stock else None for stock in (after, before))
 
     def iter_examples(self) -> Iterator[ListingChange]:
         """Yield the example changes, sorted by kind of change and SKU."""

@@ -176,7 +176,7 @@ class ImportPlanner:
         unseen = {sku for sku in skus if sku not in self._diff}
         is_published = self._tx.inventory.find_products([sku.decode() for sku in unseen])
         self._matched_count += sum(is_published.values())
-        changes = []
+        changes: list[StockChange] = []
         for sku, (key, value) in zip(skus, rows, strict=True):
             before = current.get(key)
             if sku in unseen and sku.decode() not in is_published:

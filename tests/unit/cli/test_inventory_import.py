@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.cli.commands import inventory_import
 from coopnode.cli.rpc_local import LocalRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.rpc import RpcRequest
@@ -128,6 +129,21 @@ def test_import_replaces_matching_skus_and_keeps_others(member: NodeCli) -> None
         ("B2", "Fine flour"),
         ("C3", "Salt"),
     ]
+
+
+def test_implausible_import_is_confirmed_and_undone(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    path = member.write_file("sku,title,price,shelf\nA1,Bread,420,B4\n")
+    assert "add --yes" in member.run_failing("stock", "import", path)
+    monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
+    assert "Nothing was changed" in member.run_failing("stock", "import", path, stdin="n\n")
+    result = member.invoke("stock", "import", path, "--complete", stdin="y\n")
+    assert "A1 (from 4.20 EUR to 420.00 EUR)" in result.stderr
+    assert "0 new, 1 changed, 1 withdrawn, 0 unchanged.\nColumns not read: shelf.\n" in result.stdout
+    assert "would be undone" in member.invoke("stock", "undo-import", "--dry-run").stdout
+    assert "was undone: 0 new, 1 changed, 1 withdrawn." in member.invoke("stock", "undo-import").stdout
+    assert [product["price"]["minor"] for product in member.run_json("stock", "list")["listings"]] == [420, 110]
+    assert "no import to undo" in member.run_failing("stock", "undo-import")
 
 
 def test_file_with_only_invalid_rows(member: NodeCli) -> None:

@@ -27,6 +27,8 @@ SCRIPT: list[tuple[str, Any, str]] = [
     ("POST /stock", {"changes": [{"sku": "oats", "delta": -1}]}, "fulfillment catalog"),
     ("GET /stock", None, STAFF),
     ("GET /stock/{sku}", None, STAFF),
+    ("POST /imports", {"content": "sku,quantity\noats,9\n"}, "catalog"),
+    ("POST /imports/undo", None, "catalog"),
     ("DELETE /products/{sku}", None, "catalog"),
     ("GET /orders", None, "fulfillment accountant"),
     ("GET /orders/{order}", None, "fulfillment accountant"),

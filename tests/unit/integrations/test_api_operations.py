@@ -180,3 +180,19 @@ async def test_python_client_takes_an_order_from_acceptance_to_refund(market: Or
         await shop.server.node.execute(VoidInvoice(order))
         await asyncio.to_thread(keep_books, client)
         await asyncio.to_thread(manage_products, client)
+
+
+async def test_import_needs_confirmation_and_its_undo_deducts_untracked_sales(market: OrderEnvironment) -> None:
+    order = market.buy()
+    body = {"content": "sku,title,available,status_code\nflour,Flour,yes,hidden\n"}
+    async with serve_shop(market) as shop:
+        before = await get_quantities(shop)
+        refused = await shop.call("POST /imports", body)
+        assert (refused.status, refused.json()["type"]) == (409, "urn:coopnode:problem:confirmation_required")
+        assert (await shop.call("POST /imports", {"content": "sku,title,price\na,b,c\n"})).status == 400
+        assert await get_quantities(shop) == before
+        result = await shop.json("POST /imports", body | {"confirm": True})
+        assert (result["changed"], result["unread_columns"], len(result["warnings"])) == (1, ["status_code"], 1)
+        await shop.json(f"POST /orders/{order}/accept", {})
+        await shop.json("POST /imports/undo")
+        assert int((await get_quantities(shop))["flour"]) == int(before["flour"]) - 3

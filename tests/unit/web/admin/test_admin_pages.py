@@ -385,6 +385,28 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     assert "1 changed · 0 withdrawn · 0 unchanged · 1 not in the file" in rendered.replace("\n", " ")
 
 
+async def test_import_asks_for_confirmation_and_can_be_undone(node: RunningNode, member: AdminSession) -> None:
+    async def upload(content: bytes) -> HttpResponse:
+        headers = {"Cookie": member.cookie, "Origin": node.url}
+        return await node.request("POST", "/admin/stock/import", data=upload_form(member, content), headers=headers)
+
+    async def get_price() -> Any:
+        return (await node.perform(rpc(ListInventory)))["listings"][0]["price"]["minor"]
+
+    assert "Columns not read: shelf" in parse_page(await upload(b"sku,title,price,shelf\nA,Oats,2.40,B4\n")).text
+    question = await upload(b"sku,title,price\nA,Oats,240\n")
+    assert "A (from 2.40 EUR to 240.00 EUR)" in parse_page(question).text
+    await member.post_form("/admin/stock/import/continue", file="stock.csv", confirmed="other questions")
+    assert await get_price() == 240
+    token = re.findall(r'name="confirmed" value="(\w+)"', question.text)[0]
+    done = await member.post_form("/admin/stock/import/continue", file="stock.csv", confirmed=token)
+    assert await get_price() == 24_000
+    time_ms = re.findall(r'name="imported_at_ms" value="(\d+)"', done.text)[0]
+    assert "was undone" in parse_page(await member.post_form("/admin/stock/import/undo", imported_at_ms=time_ms)).text
+    assert await get_price() == 240
+    assert (await member.post_form("/admin/stock/import/undo", imported_at_ms=time_ms)).status == 409
+
+
 async def test_known_formats_need_no_column_mapping(node: RunningNode, member: AdminSession) -> None:
     headers = {"Cookie": member.cookie, "Origin": node.url}
     for name, product_count in (("woocommerce-german.csv", 2), ("bmecat-2005.xml", 1)):

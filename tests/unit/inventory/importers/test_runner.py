@@ -1,0 +1,273 @@
+"""Tests for whole imports: partial files, withdrawal, questions, interruptions and undo."""
+
+from __future__ import annotations
+
+import random
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import RpcRequest
+from coopnode.inventory import periodic_tasks
+from coopnode.inventory.importers import journal, plan, runner
+from coopnode.inventory.importers.models import PRICE_FIELDS, ImportedListing, WithdrawnRow
+from coopnode.inventory.rpc_schemas import (
+    AddImportRows,
+    ChangeStock,
+    CommitImport,
+    ContinueImport,
+    GetInventoryItem,
+    StockChange,
+    UpdateProducts,
+)
+from tests.support.members import InMemoryCoop
+from tests.unit.inventory.importers.importing_shop import ImportingShop
+
+BASE = """sku,title,price,quantity,description,gtin,tax_percent,tax_included,unit,pack
+A1,Oat flakes,2.40,10,Rolled fine,4006381333931,7,no,g,500
+A2,Rye flour,1.90,5,Stone ground,,7,no,kg,2
+"""
+COLUMNS: dict[str, dict[str, dict[str, Any]]] = {
+    "title": {"Barley": {"title": "Barley"}, "Spelt": {"title": "Spelt"}},
+    "price": {"2.60": {"price_minor": 260}, "1.75": {"price_minor": 175}},
+    "description": {"Coarse": {"text": "Coarse"}, "Organic": {"text": "Organic"}},
+    "brand": {"Mill": {"brand": "Mill"}, "Farm": {"brand": "Farm"}},
+    "category": {"Food > Grain": {"category": ["Food", "Grain"]}},
+    "tax_percent": {"19": {"tax_bp": 1_900}, "0": {"tax_bp": 0}},
+    "gtin": {"96385074": {"gtin": "96385074"}},
+    "weight_g": {"520": {"weight_g": 520}},
+    "quantity": {"0": {}, "3": {}, "40": {}},
+}
+"""Column -> cell -> the listing fields that it states."""
+
+
+class CrashError(BaseException):
+    """Ends the importing process without any cleanup."""
+
+
+@pytest.fixture
+def shop(net: InMemoryCoop) -> ImportingShop:
+    shop = ImportingShop(net)
+    assert shop.import_text(BASE).is_imported
+    return shop
+
+
+def sell(shop: ImportingShop, sku: str, quantity: int) -> None:
+    shop.execute(ChangeStock([StockChange(sku, delta_milli=-1_000 * quantity)]))
+
+
+def make_range(count: int, price: str = "2.00", quantity: int = 9) -> str:
+    return "sku,title,price,quantity\n" + "".join(f"N{n},Nail {n},{price},{quantity}\n" for n in range(count))
+
+
+# Partial files and withdrawal
+
+
+def test_partial_file_changes_only_its_fields_and_undo_restores_them(shop: ImportingShop) -> None:
+    rng = random.Random(1)
+    for _ in range(60):
+        before = shop.get_listings(), shop.get_stock()
+        listings, stock = shop.get_listings(), shop.get_stock()
+        columns = list(dict.fromkeys(["title", *rng.sample(sorted(COLUMNS), rng.randint(1, 4))]))
+        lines = [",".join(["sku", *columns])]
+        for sku in rng.sample(["A1", "A2"], rng.randint(1, 2)):
+            cells = {name: rng.choice([*COLUMNS[name], *([""] * (name != "title"))]) for name in columns}
+            lines.append(",".join([sku, *cells.values()]))
+            for name, cell in cells.items():
+                listings[sku] |= COLUMNS[name].get(cell, {})
+            stock[sku] = int(cells.get("quantity") or stock[sku])
+        assert shop.import_text("\n".join(lines) + "\n", confirm=True).is_imported
+        assert (shop.get_listings(), shop.get_stock()) == (listings, stock), lines
+        if (listings, stock) != before and rng.random() < 0.3:
+            runner.undo_import(shop.execute)
+            assert (shop.get_listings(), shop.get_stock()) == before, lines
+
+
+def test_row_without_title_updates_but_never_creates(shop: ImportingShop) -> None:
+    expected, price = shop.get_listings(), {"price_minor": 260, "currency": "EUR"}
+    expected["A1"] |= price
+    preview = shop.import_rows(ImportedListing("A1", price), ImportedListing("B7", price))
+    assert (preview.changed, preview.new, preview.unknown_examples) == (1, 0, ["B7"])
+    assert shop.get_listings() == expected
+
+
+def test_complete_fields_are_removed_if_absent(shop: ImportingShop) -> None:
+    shop.import_rows(ImportedListing("A1", {}, complete_fields=PRICE_FIELDS | {"text"}))
+    assert shop.get_listings()["A1"].keys() == {"title", "gtin", "tax_bp", "unit", "pack_milli"}
+
+
+def test_dependent_fields_go_with_the_unit_or_currency(shop: ImportingShop) -> None:
+    shop.import_rows(ImportedListing("A1", {"price_minor": 240, "currency": "EUR", "price_tiers": [[10, 220]]}))
+    shop.import_rows(ImportedListing("A1", {"unit": "KGM", "price_minor": 400, "currency": "JPY"}))
+    assert shop.get_listings()["A1"].keys().isdisjoint({"pack_milli", "price_tiers"})
+
+
+def test_withdrawn_product_returns_with_a_full_row_but_not_with_a_count(shop: ImportingShop) -> None:
+    listings = shop.get_listings()
+    preview = shop.import_rows(*(WithdrawnRow(2, Message("hidden"), sku=sku) for sku in ("A1", "unknown")))
+    assert (preview.withdrawn, preview.unknown_skus, list(shop.get_listings())) == (1, 0, ["A2"])
+    shop.import_text("sku,name,quantity\nA1,Oat flakes,7\n")
+    assert list(shop.get_listings()) == ["A2"]
+    shop.import_text("sku,name,price\nA1,Oat flakes,2.40\n")
+    assert (shop.get_listings(), shop.get_stock()["A1"]) == (listings, 7)
+
+
+def test_import_does_not_publish_what_the_seller_unpublished(shop: ImportingShop) -> None:
+    shop.execute(UpdateProducts(["A1"], "unpublish"))
+    shop.import_rows(WithdrawnRow(2, Message("hidden"), sku="A1"))
+    shop.import_text(BASE.replace("2.40", "2.50"))
+    assert list(shop.get_listings()) == ["A2"]
+    assert shop.execute(GetInventoryItem("A1")).listing["price_minor"] == 250
+
+
+def test_complete_range_withdraws_the_rest(shop: ImportingShop) -> None:
+    invalid = shop.import_text("sku,name,price\nA1,Oat flakes,2.40\nA2,Rye,cheap\n", is_complete=True, keep_going=True)
+    empty = shop.import_text("sku,name,price\n", is_complete=True)
+    assert (invalid.is_imported, empty.is_imported, len(shop.get_listings())) == (False, False, 2)
+    preview = shop.import_text("sku,quantity\nA1,4\n", is_complete=True).preview
+    assert preview is not None
+    assert (preview.changed, preview.withdrawn, preview.missing, list(shop.get_listings())) == (1, 1, 0, ["A1"])
+    runner.undo_import(shop.execute)
+    assert len(shop.get_listings()) == 2
+
+
+# Questions
+
+
+@pytest.mark.parametrize(
+    ("column", "cell", "meaning"),
+    [
+        ("PriceCurrencyISO", "USD", "a currency"),
+        ("Code", "JPY", "a currency"),
+        ("shop_online", "2", "a status"),
+        ("Gesperrt seit", "Mai", "a status"),
+        ("Rabattgruppe", "B", "a discount"),
+        ("Preisbasis", "100", "a price unit"),
+        ("Stock Main Street", "0", "a stock level"),
+        ("PriceCurrencyISO", "EUR", None),
+        ("Rabattgruppe", "0", None),
+        ("Stock Main Street", "", None),
+        ("Stock reorder level", "3", None),
+        ("Shelf", "B4", None),
+    ],
+)
+def test_unread_column_is_listed_and_may_stop_the_import(
+    shop: ImportingShop, column: str, cell: str, meaning: str | None
+) -> None:
+    text = f"sku,title,price,{column}\nA1,Oat flakes,2.50,{cell}\n"
+    outcome = shop.import_text(text)
+    assert outcome.report.unread_columns == [column]
+    assert [f"looks like {meaning}" in str(question) for question in outcome.questions] == [True] * bool(meaning)
+    assert shop.get_listings()["A1"]["price_minor"] == (240 if meaning else 250)
+    assert shop.import_text(text, ignored_columns=(column.lower(),)).is_imported
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "question"),
+    [
+        ("sku,title,price\nN1,Nail,200\n", {}, "N1 (from 2.00 EUR to 200.00 EUR)"),
+        ("sku,title,price\nN1,Nail,0\n", {}, "N1 (from 2.00 EUR to 0.00 EUR)"),
+        ("sku,title,price,currency\nN1,Nail,2,USD\n", {}, "would change its currency"),
+        (make_range(20, price="1.20"), {}, "cost prices"),
+        (make_range(20, quantity=0), {}, "Nearly all products would be sold out"),
+        ("sku,quantity\nN1,9000\n", {}, "N1 (from 9 to 9000)"),
+        ("sku,title,quantity\nX,New,96385074\n", {}, "unusually large"),
+        (make_range(2), {"is_complete": True}, "20 of your 22 products would be withdrawn"),
+    ],
+    ids=["cents", "zero", "currency", "cost", "sold-out", "grams", "barcode", "range"],
+)
+def test_implausible_change_needs_confirmation(
+    shop: ImportingShop, text: str, options: dict[str, Any], question: str
+) -> None:
+    assert shop.import_text(make_range(20, price="1.70", quantity=2)).is_imported
+    assert shop.import_text(make_range(20)).is_imported
+    before = shop.get_listings(), shop.get_stock()
+    assert [question in str(asked) for asked in shop.import_text(text, **options).questions] == [True]
+    assert (shop.get_listings(), shop.get_stock()) == before
+    assert shop.import_text(text, confirm=True, **options).is_imported
+    assert (shop.get_listings(), shop.get_stock()) != before
+
+
+# Repeats and interruptions
+
+
+def test_unchanged_file_is_not_read_unless_the_inventory_or_the_day_has_changed(shop: ImportingShop) -> None:
+    def is_read() -> bool:
+        requests: list[RpcRequest[Any]] = []
+        shop.before_request = requests.append
+        outcome = shop.import_text(BASE)
+        assert (outcome.is_imported, outcome.report.imported) == (True, 2)
+        return any(isinstance(request, AddImportRows) for request in requests)
+
+    assert not is_read()
+    sell(shop, "A1", 1)
+    assert [is_read(), is_read()] == [True, False]
+    shop.net.clock.tick(minutes=24 * 60)
+    assert [is_read(), is_read()] == [True, False]
+    runner.undo_import(shop.execute)  # the import that restored the quantity, not the one that only refreshed it
+    assert shop.get_stock()["A1"] == 9
+
+
+def test_file_that_changes_while_it_is_read_is_rejected(shop: ImportingShop) -> None:
+    def append(request: RpcRequest[Any]) -> None:
+        if isinstance(request, AddImportRows):
+            (shop.context.data_dir.path.parent / "stock.csv").write_text(make_range(3))
+
+    shop.before_request = append
+    with pytest.raises(NodeError, match="changed while"):
+        shop.import_text(make_range(2))
+    assert (len(shop.get_listings()), list(shop.context.data_dir.path.glob("*.plan"))) == (2, [])
+
+
+@pytest.mark.parametrize("steps", [0, 2, 5])
+def test_interrupted_import_is_invisible_until_it_is_completed(
+    shop: ImportingShop, monkeypatch: pytest.MonkeyPatch, steps: int
+) -> None:
+    for module in (plan, journal):
+        monkeypatch.setattr(module, "BATCH_RECORDS", 5)
+    before, remaining = (shop.get_listings(), shop.get_stock()), iter(range(steps))
+
+    def interrupt(request: RpcRequest[Any]) -> None:
+        if isinstance(request, CommitImport):
+            sell(shop, "A1", 1)
+            before[1]["A1"] = 9
+        elif isinstance(request, ContinueImport) and next(remaining, None) is None:
+            raise CrashError
+
+    shop.before_request = interrupt
+    with pytest.raises(CrashError):
+        shop.import_text(make_range(19) + "A1,Oats,2.50,30\n")
+    sell(shop, "A1", 2)
+    assert (shop.get_listings(), shop.get_stock()) == before
+    periodic_tasks.catch_up(shop.context)
+    assert (len(shop.get_listings()), shop.get_listings()["A1"]["price_minor"], shop.get_stock()["A1"]) == (21, 250, 27)
+
+
+# Undo
+
+
+def test_undo_keeps_later_sales_and_edits(shop: ImportingShop) -> None:
+    listings = shop.get_listings()
+    shop.import_text("sku,title,price,quantity\nA1,Oats,2.60,20\nA2,Rye,2.10,30\nB1,Salt,1,4\nB2,Oil,9,4\n")
+    sell(shop, "A1", 3)
+    sell(shop, "A2", 8)
+    shop.execute(UpdateProducts(["A2", "B2"], "set_price", "2.20"))
+    runner.undo_import(shop.execute)
+    listings["A2"]["price_minor"] = 220
+    assert (shop.get_listings(), shop.get_stock()) == (listings, {"A1": 7, "A2": 0})
+    assert not shop.execute(GetInventoryItem("B2")).is_published
+    with pytest.raises(NotFoundError):
+        shop.execute(GetInventoryItem("B1"))
+    with pytest.raises(NotFoundError, match="no import to undo"):
+        runner.undo_import(shop.execute)
+
+
+def test_undo_keeps_a_recount(shop: ImportingShop) -> None:
+    shop.import_text("sku,quantity\nA1,0\n")
+    shop.execute(ChangeStock([StockChange("A1", quantity_milli=8_000)]))
+    with pytest.raises(NodeError, match="Another file"):
+        runner.undo_import(shop.execute, imported_at_ms=1)
+    runner.undo_import(shop.execute)
+    assert shop.get_stock()["A1"] == 8
