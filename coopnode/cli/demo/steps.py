@@ -17,7 +17,6 @@ from urllib.parse import quote
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.init import create_node
-from coopnode.inventory.importers.runner import ImportOptions, run_import
 from coopnode.cli.commands.search import print_listings
 from coopnode.cli.commands.shopping import print_plan
 from coopnode.cli.demo.business import set_up_business
@@ -39,6 +38,7 @@ from coopnode.client import (
 from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetPolicyParameter, MedianEffect
+from coopnode.inventory.importers.runner import ImportOptions, run_import
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.shopping.rpc_schemas import PlanShoppingTrip

@@ -8,11 +8,12 @@ from typing import Any
 
 import pytest
 
+from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.inventory import periodic_tasks
 from coopnode.inventory.importers import runner
 from coopnode.inventory.importers.models import DatedPrice, ImportedListing
 from coopnode.inventory.rpc_schemas import RemoveListing, UpdateProducts
-from coopnode.node.rpc_schemas import SetProfile
+from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.web.harness import running_node
@@ -24,7 +25,9 @@ SALE = DatedPrice(400, "EUR", date(2030, 7, 1), date(2030, 7, 7), is_sale=True)
 @pytest.fixture
 def shop(net: InMemoryCoop) -> ImportingShop:
     shop = ImportingShop(net)
-    shop.execute(SetProfile({"name": "anna", "place": {"lat_e7": 525_200_000, "lon_e7": 134_000_000}}))  # Berlin
+    shop.execute(
+        SetProfile(ProfileInput("anna", place=CoordinatesSchema(lat_e7=525_200_000, lon_e7=134_000_000)))
+    )  # Berlin
     assert shop.import_rows(ImportedListing("H", HONEY, dated_prices=(SALE,))).scheduled == 1
     return shop
 

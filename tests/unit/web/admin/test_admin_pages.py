@@ -396,10 +396,11 @@ async def test_import_asks_for_confirmation_and_can_be_undone(node: RunningNode,
     assert "Columns not read: shelf" in parse_page(await upload(b"sku,title,price,shelf\nA,Oats,2.40,B4\n")).text
     question = await upload(b"sku,title,price\nA,Oats,240\n")
     assert "A (from 2.40 EUR to 240.00 EUR)" in parse_page(question).text
-    await member.post_form("/admin/stock/import/continue", file="stock.csv", confirmed="other questions")
+    name = re.findall(r'name="file" value="([^"]+)"', question.text)[0]
+    await member.post_form("/admin/stock/import/continue", file=name, confirmed="other questions")
     assert await get_price() == 240
     token = re.findall(r'name="confirmed" value="(\w+)"', question.text)[0]
-    done = await member.post_form("/admin/stock/import/continue", file="stock.csv", confirmed=token)
+    done = await member.post_form("/admin/stock/import/continue", file=name, confirmed=token)
     assert await get_price() == 24_000
     time_ms = re.findall(r'name="imported_at_ms" value="(\d+)"', done.text)[0]
     assert "was undone" in parse_page(await member.post_form("/admin/stock/import/undo", imported_at_ms=time_ms)).text
