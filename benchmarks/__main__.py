@@ -28,6 +28,7 @@ from benchmarks.replication import measure_replication
 from benchmarks.resource_usage import benchmark_resource_usage
 from benchmarks.results import BenchmarkResult, format_table, save_json
 from benchmarks.search import benchmark_search
+from benchmarks.search_page import benchmark_search_page
 from benchmarks.secret_ballots import benchmark_secret_ballots
 from benchmarks.shopping_lists import benchmark_shopping_lists
 from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
@@ -122,6 +123,7 @@ def build_suites(
         "reconnect": lambda: benchmark_reconnect(heads),
         "propagation": benchmark_propagation,
         "orders": benchmark_orders,
+        "search-page": benchmark_search_page,
         "admin": lambda: benchmark_admin_pages(count),
         "invoices": benchmark_invoices,
         "bank": benchmark_bank_import,

@@ -21,7 +21,7 @@ from coopnode.web.rendering.templates import render_page
 from coopnode.web.shop.catalog import get_seller_showcase
 from coopnode.web.shop.storefronts import get_storefront_path
 
-MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 9
+MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 12
 
 
 def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
