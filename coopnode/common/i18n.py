@@ -31,6 +31,7 @@ DOMAIN = "coopnode"
 
 _CLDR_LOCALES = {ENGLISH: "en_GB"}
 """Formatting locale overrides. Plain "en" would mean American formats, which put the month before the day."""
+_MASK_DIGITS = str.maketrans("0123456789", "1" * 10)
 _MAX_DIGITS = 400
 """Decimal precision for formatting. Peers can send any float, which has up to 309 digits; Python defaults to 28."""
 _current_locale: ContextVar[str] = ContextVar("locale", default=ENGLISH)
@@ -143,12 +144,16 @@ def format_currency(amount: Decimal, currency: str) -> str:
     return _format_number(str(amount), currency, get_locale())
 
 
-@lru_cache(maxsize=4_096)
 def _format_number(number_text: str, currency: str | None, language: str) -> str:
-    """Format a number or currency amount for a language, with caching.
+    """Format a number or currency amount. Babel is slow, so it is asked only once for each arrangement of digits."""
+    plain = f"{Decimal(number_text):f}"
+    template = _get_number_template(plain.translate(_MASK_DIGITS), currency, language)
+    return template.format(*plain.lstrip("-").replace(".", ""))
 
-    The number is passed as text because `Decimal("1.0")` and `Decimal("1")` would share a cache entry.
-    """
+
+@lru_cache(maxsize=1_024)
+def _get_number_template(number_text: str, currency: str | None, language: str) -> str:
+    """Return a format string with one field for each digit of a number whose digits are all 1, such as "-11.11"."""
     from babel import numbers
 
     number, locale = Decimal(number_text), get_cldr_locale(language)
@@ -159,7 +164,7 @@ def _format_number(number_text: str, currency: str | None, language: str) -> str
     pattern = copy(pattern)
     pattern.frac_prec = (max(0, -int(number.as_tuple().exponent)),) * 2
     with localcontext(prec=_MAX_DIGITS):
-        return str(pattern.apply(number, locale, currency=currency, currency_digits=False))
+        return str(pattern.apply(number, locale, currency=currency, currency_digits=False)).replace("1", "{}")
 
 
 def format_calendar_date(day: date) -> str:

@@ -137,7 +137,7 @@ def format_base_price(
     It is rounded to a hundredth of the minor unit unless *is_exact* is set, as on invoices, which must multiply out.
     """
     exact_minor = decode_decimal(price_minor)
-    shown_minor = exact_minor if is_exact else round_to_places(Fraction(exact_minor), 2)
+    shown_minor = exact_minor if is_exact or isinstance(exact_minor, int) else round_to_places(Fraction(exact_minor), 2)
     price = i18n.format_currency(to_decimal(shown_minor, currency), currency)
     if base_quantity == 1:
         return price

@@ -6,7 +6,7 @@ Pages load no third-party resources and work without JavaScript. All user-suppli
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from importlib import resources
@@ -40,6 +40,7 @@ from coopnode.web.rendering import (
     goal_room_filters,
     governance_filters,
     order_filters,
+    result_lists,
     treasury_filters,
 )
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
@@ -95,10 +96,17 @@ def has_permission(tx: Transaction, node: NodeRuntime, visitor: PageVisitor, per
     return current is not None and current.can(permission)
 
 
+class _TemplateEnvironment(jinja2.Environment):
+    def make_globals(self, d: MutableMapping[str, Any] | None) -> MutableMapping[str, Any]:
+        """Return a plain dict. Jinja's ChainMap is slow to iterate, which happens on every import and include."""
+        return {**self.globals, **(d or {})}
+
+
 def _create_jinja_environment() -> jinja2.Environment:
-    jinja_env = jinja2.Environment(
+    jinja_env = _TemplateEnvironment(
         loader=jinja2.PackageLoader("coopnode.web"),
         autoescape=True,
+        auto_reload=False,
         undefined=jinja2.StrictUndefined,
         finalize=filters.sanitize_output,
         trim_blocks=True,
@@ -128,6 +136,9 @@ def _create_jinja_environment() -> jinja2.Environment:
         gettext=i18n._,
         link=filters.render_link,
         money=format_money,
+        product_grid=result_lists.render_product_grid,
+        product_image=result_lists.render_product_image,
+        filter_links=result_lists.render_filter_links,
         read_branding=read_branding,
         theme_url=colors.get_theme_url,
         describe_action=audit_descriptions.describe_action,

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from urllib.parse import urlencode
+from functools import lru_cache
+from urllib.parse import quote_plus, urlencode
 
 from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, SearchResults, SearchSort
 from coopnode.catalog.places import geocoding
@@ -25,7 +26,7 @@ ANY = ""
 WITHIN_KM = (2, 5, 10, 25, 50, 100)
 """Search radius options."""
 
-
+_quote = lru_cache(maxsize=2_048)(quote_plus)
 _DEPENDENT_PARAMS = {"near": ("near", "within")}
 """Parameters that are removed together."""
 
@@ -160,10 +161,11 @@ class SearchParams:
         self, facet: SearchFacet, get_name: Callable[[str], str], currency: str
     ) -> FilterGroup | None:
         selected = self._params.get(facet.name, ANY)
+        other_filters = self.path(**{facet.name: ANY})
         choices = tuple(
             FilterLink(
                 self._format_label(facet.name, bucket.value, get_name, currency, short=True),
-                self.path(**{facet.name: ANY if bucket.value == selected else bucket.value}),
+                other_filters if bucket.value == selected else f"{other_filters}&{facet.name}={_quote(bucket.value)}",
                 bucket.count,
                 bucket.value == selected,
             )

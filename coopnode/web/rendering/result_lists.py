@@ -1,0 +1,120 @@
+"""HTML for the parts of a page that repeat dozens of times: product cards and filter links.
+
+As Jinja macros, these took most of a search page's processor time (see benchmarks/search_page.py). Autoescaping does
+not apply here, so every text passes through `_escape`.
+"""
+
+from __future__ import annotations
+
+import html
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from markupsafe import Markup
+
+from coopnode.common.i18n import _, format_integer, ngettext
+from coopnode.common.money import format_money
+from coopnode.common.schemas import Json
+from coopnode.web.rendering import filters
+
+if TYPE_CHECKING:
+    from coopnode.web.shop.search_urls import FilterLink
+
+_CURRENT = ' aria-current="true"'
+_PLACEHOLDER = (
+    '<svg class="icon" viewBox="0 0 24 24" aria-hidden="true">'
+    '<path d="M12 3l8 4v10l-8 4-8-4V7zM4 7l8 4 8-4M12 11v10"/></svg>'
+)
+
+
+def render_product_grid(
+    items: Iterable[Json], images: bool, rank: int = 2, *, single_seller: bool = False, eager_count: int = 0
+) -> Markup:
+    """Render product cards.
+
+    Args:
+        items: Listings with the fields that `format_products` adds.
+        images: Whether this site shows images.
+        rank: The level of each card's heading.
+        single_seller: Whether to leave out the seller's name.
+        eager_count: How many images are visible without scrolling, and are therefore loaded at once.
+    """
+    cards = (
+        _render_card(item, _render_image(item if images else None, "medium", index >= eager_count), rank, single_seller)
+        for index, item in enumerate(items)
+    )
+    return Markup(f'<ul class="product-grid">{"".join(cards)}</ul>')  # noqa: S704
+
+
+def render_product_image(listing: Json | None, images: bool, size: str = "medium", *, is_lazy: bool = True) -> Markup:
+    """Render a square image. The placeholder behind it shows if the image is missing or fails to load."""
+    return Markup(_render_image(listing if images else None, size, is_lazy))  # noqa: S704
+
+
+def render_filter_links(links: Iterable[FilterLink]) -> Markup:
+    """Render the list items of a search filter."""
+    items = (
+        f'<li><a href="{_escape(link.path)}" rel="nofollow"{_CURRENT if link.is_selected else ""}>'
+        f"<bdi>{_escape(link.text)}</bdi> <span>{format_integer(link.count or 0)}</span></a></li>\n"
+        for link in links
+    )
+    return Markup("".join(items))  # noqa: S704
+
+
+def _render_image(listing: Json | None, size: str, is_lazy: bool) -> str:
+    path = filters.get_image_path(listing, size) if listing else ""
+    loading = ' loading="lazy"' if is_lazy else ""
+    image = f'<img src="{_escape(path)}" alt=""{loading}>' if path else ""
+    return f'<div class="media">{_PLACEHOLDER}{image}</div>'
+
+
+def _render_card(item: Json, image: str, rank: int, single_seller: bool) -> str:
+    offer_count = item["offer_count"]
+    path = _escape(filters.get_listing_path(item) if offer_count == 1 else item["path"])
+    language = f' lang="{_escape(item["language"])}"' if "language" in item else ""
+    parts = [f'<li>{image}<h{rank}><a href="{path}"><bdi{language}>{_escape(item["title"])}</bdi></a></h{rank}>']
+    if not single_seller:
+        distance = "" if item["distance_m"] is None else f" · {filters.format_distance(item['distance_m'])}"
+        parts.append(f'<p class="seller"><bdi>{_escape(item["member_name"])}</bdi>{distance}</p>')
+    parts.append(f"<p>{_render_price(item)}</p>")
+    if offer_count > 1:
+        comparison = ngettext("Compare {number} offer", "Compare {number} offers", offer_count)
+        parts.append(f'<p class="offers">{_escape(comparison)}</p>')
+    elif item["stock"] and not item["stock"][0]["available"]:
+        parts.append(f'<p class="status flag">{_escape(_("sold out"))}</p>')
+    if filters.is_stale(item["age_s"]):
+        age = _("Updated {ago}", ago=filters.format_age(item["age_s"]))
+        parts.append(f'<p><span class="status warning">{_escape(age)}</span></p>')
+    if item["score_components"]:
+        parts.append(_render_score(item))
+    return "\n".join(parts) + "</li>\n"
+
+
+def _render_price(item: Json) -> str:
+    price, lowest_minor = item["price"], item["lowest_price_minor"]
+    if not price:
+        return f'<span class="price none">{_escape(_("Price on request"))}</span>'
+    if item["offer_count"] > 1 and lowest_minor is not None and lowest_minor < price["minor"]:
+        lowest = _("from {price}", price=format_money(lowest_minor, price["currency"]))
+        return f'<span class="price">{_escape(lowest)}</span>'
+    text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
+    if "list_price" in item:
+        label, regular = _escape(_("Regular price")), _escape(filters.format_price(item["list_price"]))
+        text += f' <span class="small muted"><span class="visually-hidden">{label} </span><s>{regular}</s></span>'
+    if unit_price := filters.format_unit_price(item):
+        text += f' <span class="unit-price">{_escape(unit_price)}</span>'
+    return text
+
+
+def _render_score(item: Json) -> str:
+    components = item["score_components"]
+    total = ngettext("{number} point:", "{number} points:", sum(component.score for component in components) // 100)
+    rows = "".join(
+        f" <li>{component.score // 100} {_escape(filters.format_score_component(component.name))}</li>"
+        for component in components
+    )
+    return f'<ul class="score-breakdown small muted"><li><strong>{_escape(total)}</strong></li>{rows}</ul>'
+
+
+def _escape(text: str) -> str:
+    return html.escape(filters.sanitize_text(text))
