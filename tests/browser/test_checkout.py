@@ -122,6 +122,8 @@ async def fill_cart(page: Page, shop: RunningNode) -> None:
     await page.get_by_label("Quantity").fill("6")
     await page.get_by_role("button", name="Add to cart").click()
     await expect(page.get_by_text("Added to your cart.")).to_be_visible()
+    if await page.get_by_role("button", name="Menu").is_visible():
+        await page.get_by_role("button", name="Menu").click()
     await page.get_by_role("link", name="Shopping list", exact=True).click()
     await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
     await page.get_by_role("button", name="Find products").click()

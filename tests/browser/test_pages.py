@@ -117,13 +117,12 @@ async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNod
     await page.get_by_role("searchbox").fill("led lamp")
     await page.keyboard.press("Enter")
     await page.get_by_role("link", name=re.compile("LED")).first.click()
-    rows = page.get_by_role("row").filter(has=page.get_by_role("rowheader"))
-    await expect(rows).to_have_count(2)
-    await expect(rows.first).to_contain_text("57 in stock")  # the offer in stock comes first although it costs more
-    await expect(rows.last).to_contain_text("sold out")
-    await page.get_by_role("link", name="View offer from Anna's Lamps").click()
-    await expect(page.get_by_role("heading", name="Other sellers")).to_be_visible()
+    # The offer in stock comes first although it costs more.
+    await expect(page.locator(".product-info")).to_contain_text("57 in stock")
+    await expect(page.get_by_role("region", name="Other sellers")).to_contain_text("sold out")
+    await page.get_by_role("heading", name="About the seller").click()
     await expect(page.get_by_text("+41 41 000 00 00")).to_be_visible()
+    await page.get_by_text("Verified", exact=True).click()
     await page.get_by_role("link", name="Verify this listing").click()
     await expect(page.locator("#verdict")).to_contain_text("confirm the co-op ID")
     assert {url.split("/", 3)[2] for url in requested_urls if not url.startswith("data:")} == {shop.url.split("//")[1]}
@@ -133,7 +132,7 @@ async def test_search_filters_work_without_javascript(browser: Browser, shop: Ru
     context = await browser.new_context(java_script_enabled=False, viewport=PHONE)
     page = await context.new_page()
     await page.goto(f"{shop.url}/?q=cable")
-    await page.get_by_text("Filter").click()
+    await page.get_by_role("button", name="Filter").click()
     await page.get_by_role("link", name=re.compile("up to|€")).first.click()
     heading = page.get_by_role("heading", level=1)
     await expect(heading).not_to_have_text("24 results for “cable”")
@@ -244,6 +243,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-goods": f"/admin/storefronts/items?member={me}&sku=lamp",
         "own-delivery": "/admin/shipping",
         "admin-pickup-routes": "/admin/pickup-routes",
+        "admin-branding": "/admin/branding",
         "admin-brands": "/admin/brands",
         "admin-membership": "/admin/membership",
         "admin-keys": "/admin/keys",

@@ -85,6 +85,7 @@ async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop,
     requested_urls: list[str] = []
     page.on("request", lambda request: requested_urls.append(request.url))
     await page.goto(f"{shop.url}/listing/{seller_id(coop)}/rye%2F1%20kg")
+    await page.get_by_text("Verified", exact=True).click()
     await page.get_by_role("link", name="Verify this listing").click()
     await expect_verdict(page, "One more step: confirm the co-op ID")
     assert coop_id(coop) == (await visible_text(page, ".number")).replace(" ", "")
