@@ -22,7 +22,7 @@ from benchmarks.results import BenchmarkResult
 from coopnode.cli.commands.db import migrate_database
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
-from tests.support.postgres import PostgresServer
+from tests.support.postgres import PostgresServer, start_server
 
 QUERY_COUNT = 100
 MIXED_LABEL = "all queries, mixed"
@@ -30,7 +30,7 @@ MIXED_LABEL = "all queries, mixed"
 
 def benchmark_databases(count: int, directory: Path | None = None, workers: int = 0) -> Iterator[BenchmarkResult]:
     """Measure both with *count* listings. If given, *directory* caches the populated node between runs."""
-    server = PostgresServer(is_durable=True)
+    server = start_server(is_durable=True)
     try:
         yield from benchmark_raw_queries(server, count)
         yield from _benchmark_replication(server, count)

@@ -20,6 +20,8 @@ from coopnode.storage import Database
 
 BIN_DIR_GLOB = "/usr/lib/postgresql/*/bin"
 """Where Debian installs the binaries of each version."""
+CITUS_BIN_DIR = os.environ.get("COOPNODE_TEST_CITUS", "")
+"""The binaries of a PostgreSQL that has Citus. If set, the tests' server is a coordinator with two workers."""
 SETTINGS = {
     "listen_addresses": "''",
     "max_connections": "600",
@@ -37,6 +39,8 @@ MISSING_DRIVER_MESSAGE = "pg8000 is not installed: pip install 'coopnode[postgre
 
 def find_bin_dir() -> Path | None:
     """Return the directory of the PostgreSQL binaries, or None if they are not installed."""
+    if CITUS_BIN_DIR:
+        return Path(CITUS_BIN_DIR)
     path = os.pathsep.join(
         [*map(str, sorted(Path("/").glob(BIN_DIR_GLOB[1:]), reverse=True)), os.environ.get("PATH", "")]
     )
@@ -190,6 +194,34 @@ class PostgresStandby(PostgresServer):
         self._run("pg_ctl", "--wait", "--silent", "promote")
 
 
+class CitusServer(PostgresServer):
+    """A member of a Citus cluster. With *workers*, it is their coordinator and removes them with itself."""
+
+    def __init__(self, workers: int = 0, *, is_durable: bool = False) -> None:
+        self._workers = [CitusServer(is_durable=is_durable) for _ in range(workers)]
+        super().__init__(is_durable=is_durable)
+        self.execute("CREATE EXTENSION citus")
+        if self._workers:
+            self.execute(f"SELECT citus_set_coordinator_host('{self.folder}')")
+        for worker in self._workers:
+            self.execute(f"SELECT citus_add_node('{worker.folder}', 5432)")
+
+    def _init_data_dir(self) -> None:
+        super()._init_data_dir()
+        self.configure(shared_preload_libraries="citus", **{"citus.shard_count": "4"})
+
+    def remove(self) -> None:
+        """Stop the server and its workers, and delete their files."""
+        super().remove()
+        for worker in self._workers:
+            worker.remove()
+
+
+def start_server(*, is_durable: bool = False) -> PostgresServer:
+    """Start a single server, or a Citus cluster if `CITUS_BIN_DIR` is set."""
+    return CitusServer(2, is_durable=is_durable) if CITUS_BIN_DIR else PostgresServer(is_durable=is_durable)
+
+
 @cache
 def get_server() -> PostgresServer:
     """Return this process's server, starting it on first use. tests/conftest.py removes it.
@@ -200,4 +232,4 @@ def get_server() -> PostgresServer:
         pytest.skip("PostgreSQL is not installed: apt install postgresql")
     if find_spec("pg8000") is None:
         pytest.skip(MISSING_DRIVER_MESSAGE)
-    return PostgresServer()
+    return start_server()

@@ -34,6 +34,8 @@ except ImportError as error:
         "'coopnode[postgresql]'."
     ) from error
 
+DISTRIBUTED_TABLES = ("chunk_entries", "chunk_bodies")
+
 
 class PostgresDatabase(Database):
     """An open PostgreSQL database. *path* is where the node's SQLite file would otherwise be."""
@@ -71,12 +73,23 @@ class PostgresDatabase(Database):
         self.write(advance_sequences)
 
     def get_size_bytes(self) -> int:
-        """Return the total size of the schema's tables on the server."""
-        sql = (
-            "SELECT coalesce(sum(pg_total_relation_size(oid)), 0) FROM pg_class"
-            " WHERE relkind = 'r' AND relnamespace = current_schema()::regnamespace"
-        )
-        return int(self.read(lambda tx: tx.connection.execute(sql).fetchone()[0]))
+        """Return the total size of the schema's tables on the server, including their shards on Citus workers."""
+
+        def sum_sizes(tx: Transaction) -> int:
+            sql = (
+                "SELECT coalesce(sum(pg_total_relation_size(oid)), 0) FROM pg_class"
+                " WHERE relkind = 'r' AND relnamespace = current_schema()::regnamespace"
+            )
+            size = int(tx.connection.execute(sql).fetchone()[0])
+            if _has_citus(tx.connection):
+                sql = (
+                    "SELECT coalesce(sum(citus_total_relation_size(oid)), 0) FROM pg_dist_partition"
+                    " JOIN pg_class ON oid = logicalrelid WHERE relnamespace = current_schema()::regnamespace"
+                )
+                size += int(tx.connection.execute(sql).fetchone()[0])
+            return size
+
+        return self.read(sum_sizes)
 
 
 class ReadOnlyPostgresDatabase(PostgresDatabase):
@@ -158,11 +171,24 @@ def apply_migrations(connection: PostgresConnection) -> None:
                     "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES (?, ?, now()::text)",
                     (MIGRATION_SET, migration.name),
                 )
+        if not applied:
+            _distribute_catalogs(connection)
         version_row = (versions.REQUIRED_VERSION_KEY, __version__.encode())
         connection.execute("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", version_row)
         connection.execute("COMMIT")
     finally:
         connection.execute("ROLLBACK")
+
+
+def _distribute_catalogs(connection: PostgresConnection) -> None:
+    """On a Citus coordinator, spread the tables that hold nearly all of the data over the workers."""
+    if _has_citus(cast(sqlite3.Connection, connection)):
+        for table in DISTRIBUTED_TABLES:  # tables with the same type of key are co-located, so joins stay on a worker
+            connection.execute(f"SELECT create_distributed_table('{table}', 'chunk_id')::text")
+
+
+def _has_citus(connection: sqlite3.Connection) -> bool:
+    return connection.execute("SELECT 1 FROM pg_extension WHERE extname = 'citus'").fetchone() is not None
 
 
 @contextmanager
