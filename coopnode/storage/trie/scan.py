@@ -54,15 +54,15 @@ def scan_collection(db: sqlite3.Connection, collection_id: int, start: str, batc
 def _read_chunk_range(db: sqlite3.Connection, collection_id: int, first: str, last: str) -> dict[bytes, bytes]:
     """Return the records of the chunks with prefixes *first* through *last*, including their recent edits."""
     records: dict[bytes, bytes] = {}
-    for (body,) in db.execute(
-        # A subquery, not a join: right after a sync PostgreSQL has no statistics and might scan all bodies.
-        f"SELECT (SELECT body FROM chunk_bodies WHERE chunk_id = id) FROM chunks WHERE {_LIVE_CHUNKS_SQL} AND "
-        "prefix BETWEEN ? AND ?",
-        (collection_id, first, last),
-    ):
-        if body is None:
+    chunk_ids = db.execute(
+        f"SELECT id FROM chunks WHERE {_LIVE_CHUNKS_SQL} AND prefix BETWEEN ? AND ?", (collection_id, first, last)
+    ).fetchall()
+    # No join: Citus cannot join these tables, and right after a sync PostgreSQL might scan all bodies for one.
+    for chunk_id in chunk_ids:
+        row = db.execute("SELECT body FROM chunk_bodies WHERE chunk_id = ?", chunk_id).fetchone()
+        if row is None:
             raise MissingChunkBodyError
-        records |= decode_chunk_body(body)[0]
+        records |= decode_chunk_body(row[0])[0]
     for key, value in db.execute(
         "SELECT key, value FROM recent_records WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
         (collection_id, get_hash_range(first)[0], get_hash_range(last)[1]),
