@@ -86,7 +86,7 @@ def open_shop(listings: Sequence[dict[str, Any]]) -> Iterator[ShoppingScenario]:
     def create_coop(path: Path) -> LocalCoop:
         coop = LocalCoop(path)
         (shop,) = coop.create("Grocery")
-        records = [listing_record(str(index), **(PRICED | listing)) for index, listing in enumerate(listings)]
+        records = [listing_record(str(index), **{**PRICED, **listing}) for index, listing in enumerate(listings)]
         for start in range(0, len(records), _BATCH_SIZE):
             shop.publish_records(records[start : start + _BATCH_SIZE])
         return coop

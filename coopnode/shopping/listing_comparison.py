@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
-from itertools import groupby, pairwise
+from itertools import combinations, groupby, pairwise
 from typing import Any
 
 from rapidfuzz import fuzz
@@ -65,7 +65,8 @@ class ListingComparison:
     """All words of the title that describe the product and that the line does not have, except brand and sizes."""
     is_head_uncertain: bool
     """Whether the title may be about something else, as when an unknown word follows the requested noun."""
-    is_reordered: bool
+    inversions: int
+    """Pairs of words that the two main parts have in opposite order. "Flour, wheat" has none for "wheat flour"."""
     has_typo: bool
     synonyms: tuple[str, ...]
     """Synonyms that the listing uses for words of the line."""
@@ -114,7 +115,12 @@ class _WordAlignment:
             for word in extras.values()
             if word.is_noun and word.role is WordRole.MAIN and not self._is_head_phrase(word)
         }
-        order = [min(links) for links in self._links if links]
+        main_links = ([at for at in links if self._title.words[at].role is WordRole.MAIN] for links in self._links)
+        order = [
+            min(links)
+            for word, links in zip(words, main_links, strict=True)
+            if links and word.role is WordRole.MAIN and not word.is_identifier
+        ]
         return ListingComparison(
             has_conflict=self._has_other_head(is_same_concept)
             or self._has_role_conflict()
@@ -126,7 +132,7 @@ class _WordAlignment:
             extra_nouns=len(foreign_nouns),
             extra_words=len(extras),
             is_head_uncertain=self._is_head_uncertain(extras),
-            is_reordered=not self._synonyms and order != sorted(order),
+            inversions=0 if self._synonyms else sum(first > second for first, second in combinations(order, 2)),
             has_typo=self._has_typo,
             synonyms=tuple(dict.fromkeys(self._synonyms)),
             is_same_concept=is_same_concept,
@@ -302,6 +308,8 @@ class _WordAlignment:
     def _is_required(self, index: int, extras: Mapping[int, ProductWord]) -> bool:
         """Return whether the listing is ruled out because it lacks the line's word at *index*."""
         word = self._line.words[index]
+        if word.number and f"({word.label})" in self._text.lower():  # A remark need not be confirmed.
+            return any(_is_same_kind(word, other) for other in self._title.words)
         if word.is_identifier or word.text in _ESSENTIAL_WORDS or word.role in (WordRole.FREE, WordRole.WITH):
             return True
         if word.role is WordRole.WITHOUT:
@@ -324,6 +332,8 @@ class _WordAlignment:
         """Return whether an unknown word ends an English name, so that it is the real head: "lemon zester"."""
         line = self._line
         if line.head is None or index < line.head or line.words[index].role is not WordRole.MAIN:
+            return False
+        if line.words[index].text.endswith(("ed", "ly")):
             return False
         languages = {name.language for name in line.words[line.head].phrase.names}
         return self._language not in ("de", "fr") and (not languages or "en" in languages)

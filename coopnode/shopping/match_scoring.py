@@ -29,7 +29,7 @@ CONFIDENCE_WEIGHTS = {
     "category_support": 1.0,
 }
 """A logistic regression over `MatchScore.features`, fitted by `python -m benchmarks.recipe_matching --fit`."""
-_SIGNIFICANT_CRITERIA = 6
+_SIGNIFICANT_CRITERIA = 7
 """The leading part of `MatchScore.tier` that tells different products apart."""
 _MAX_ESTIMATED_CONFIDENCE = 99
 """Only a product code gives certainty."""
@@ -76,6 +76,7 @@ class MatchScore:
             comparison.is_head_uncertain,
             self.reading,
             comparison.extra_nouns > 0,
+            comparison.inversions,
             comparison.extra_words > 0,
             comparison.neutral_count,
         )
@@ -92,7 +93,7 @@ class MatchScore:
             "extra_nouns": comparison.extra_nouns > 0,
             "extra_words": comparison.extra_words > 0,
             "uncertain_head": comparison.is_head_uncertain,
-            "reordered": comparison.is_reordered,
+            "reordered": comparison.inversions > 0,
             "typo": comparison.has_typo,
             "synonym": bool(comparison.synonyms),
             "later_reading": self.reading > 0,
@@ -131,8 +132,8 @@ def rank_listings(readings: Sequence[str], listings: Sequence[Mapping[str, Any]]
     return sorted(enumerate(scores), key=lambda item: _get_sort_key(item[1]))
 
 
-def _get_sort_key(score: MatchScore) -> tuple[tuple[int, ...], bool, float, bool]:
-    return score.tier, bool(score.comparison.synonyms), -score.category_support, score.comparison.is_reordered
+def _get_sort_key(score: MatchScore) -> tuple[tuple[int, ...], bool, float]:
+    return score.tier, bool(score.comparison.synonyms), -score.category_support
 
 
 def _has_code(listing: Mapping[str, Any], text: str) -> bool:

@@ -6,6 +6,7 @@ Search retrieves candidates by product code or words. Every offer is then checke
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
@@ -38,6 +39,7 @@ _SIZE_REASONS = {
     PackSizeSource.UNKNOWN: MatchReason.SIZE_UNKNOWN,
     PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
 }
+_LEADING_COUNT = re.compile(r"\W*\d+ ?[x×]? ")
 _QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
 
 
@@ -339,7 +341,8 @@ def _check_pack_sizes(
 ) -> dict[int, MatchReason]:
     """Return, by product number, why a product's pack is unsuitable.
 
-    A stated pack size is binding if it is in stock. So is a length: two cables of 1 m do not replace one of 2 m.
+    A stated pack size is binding if it is in stock. In "1 cable 2 m" or "2 dumbbells 5 kg" it always is, because the
+    size describes the thing that is counted, and two smaller ones do not replace it.
     """
     is_length = required.measure is BaseUnit.METER
     size = line.pack_size or (line.quantity if is_length else None)
@@ -350,15 +353,22 @@ def _check_pack_sizes(
             for product in products
             if not pack_counts.has_pack_size(product.best_offer.listing, size)
         }
+    is_binding = line.pack_size is not None and (is_length or _is_counted_directly(line))
     min_surplus = min((_get_surplus_ratio(required, product) for product in available), default=1.0)
     rejections = {}
     for product in products:
         pack = product.best_offer.pack
-        if is_length and line.pack_size and pack.size_source is PackSizeSource.STATED and not pack.bulk_unit_size:
+        if is_binding and pack.size_source is PackSizeSource.STATED and not pack.bulk_unit_size:
             rejections[product.number] = MatchReason.OTHER_PACK_SIZE
         elif _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):
             rejections[product.number] = MatchReason.PACK_TOO_LARGE
     return rejections
+
+
+def _is_counted_directly(line: ShoppingListLine) -> bool:
+    """Return whether the product follows its count, unlike in "2 cans tomatoes" or "2 x 500 g flour"."""
+    count = _LEADING_COUNT.match(line.raw)
+    return count is not None and line.raw.startswith(line.words, count.end())
 
 
 def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:

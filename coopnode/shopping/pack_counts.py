@@ -29,8 +29,9 @@ _PIECES = re.compile(
     r"\b(?:box|pack|packet|bag|set|carton|lot|boite|paquet|packung|beutel|dose|net|filet"
     r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
     r"|\b(\d{1,5}) ?(?:pieces|pcs|pc|count|ct|stuck|stk|er pack|er packung|pieces?)\b"
+    r"|(?<=[a-z]{3} )x (\d{1,3})$"
 )
-"""Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack"."""
+"""Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack", "œufs x6"."""
 _COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
 """Matches a count with its unit in a normalized title: "9 rolls", "500 sheets", "3 paar"."""
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
@@ -257,7 +258,7 @@ def _count_pieces(listing: Mapping[str, Any], contents: BaseAmount | None, requi
     if _SET.search(title):
         return 1
     if match := _PIECES.search(title):
-        return max(int(match[1] or match[2]), 1)
+        return max(int(match[1] or match[2] or match[3]), 1)
     if multipack := _MULTIPACK.search(title):  # "yoghurt, 4 x 125 g"
         return max(int(multipack[1]), 1)
     for number, word in _COUNTED.findall(title):  # "tea, 20 bags"

@@ -127,9 +127,10 @@ def analyze_text(text: str, language: str | None = None) -> ProductText:
     words = _build_words(tokens, language)
     if language and not any(word.phrase.names for word in words):  # Some listings declare the wrong language.
         words = _build_words(tokens, "")
-    texts = [chunk.strip(",;()").replace("-", "") for chunk in folded.split()]
+    chunks = [chunk.strip(",;()").replace("-", "") for chunk in folded.split()]  # Keeps "USB-C" whole.
     directions = frozenset(
         (before, after)
+        for texts in (chunks, [token.text for token in tokens])
         for before, word, after in zip(texts, texts[1:], texts[2:], strict=False)
         if word in _DIRECTION_WORDS and before != after
     )

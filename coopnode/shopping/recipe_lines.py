@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from coopnode.catalog.search import tokenizer
+from coopnode.catalog.search.measures import parse_measure
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.shopping.parser.lexicon import CONJUNCTIONS, PREPARATION_ADVERBS, PREPARATION_PARTICIPLES
 from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
@@ -35,7 +36,7 @@ _PORTION_PREFIX = re.compile(
     rf"|sticks?(?= (?:of )?cinnamon)|handfuls?|pinch(?:es)?) {_OF}?|(?:leaf|leaves|strips?|drop|squares?) of "
     rf"|(?:zehen?|scheiben?|zweige?|st[äe]ngel|stiele?|blätter|tropfen|stücke?|handvoll|prisen?) "
     rf"|(?:gousses?|tranches?|brins?|branches?|feuilles?|morceaux?|gouttes?|noisette"
-    rf"|filet(?= d'huile)) {_OF})(?=\w{{2}})",
+    rf"|filet(?= d'huile)|verres?(?= d(?:e |['’])(?:lait|eau|vin|huile|jus|riz|farine|sucre))) {_OF})(?=\w{{2}})",
     re.IGNORECASE,
 )
 _WHOLE_UNIT_PREFIX = re.compile(
@@ -51,6 +52,8 @@ _PORTION_SUFFIX = re.compile(
     r"|(\w{4,})(?:zehen?|scheiben?|zweige?))",
     re.IGNORECASE,
 )
+_OPTIONAL_ENDING = re.compile(r"(?<=[^\W\d]{2})(?:\((?:e|n|en|er|s|es|x)\)|/(?:n|e|en)\b)")
+"""The plural that recipe sites append: "Kartoffel(n)", "Zehe/n", "oignon(s)"."""
 _LEADING_SIZE = re.compile(rf"^{_SIZE}", re.IGNORECASE)
 _SMALL_PIECE = re.compile(
     r"(?:\b(?:leaf|leaves|sprigs?|slices?|rashers?|pods?|peppercorns|cloves|anise|cinnamon sticks?|threads|strands"
@@ -69,7 +72,8 @@ _PART = re.compile(
     r"(?<!curry)(?<!lime)(?<!vine)(?<!grape)(?<!banana)(?<!bay) (?:leaf|leaves)$"
     r"| (?:sprigs?|stems?|stalks?|fronds|florets|bulbs?(?<=fennel bulb)|zest|rind|peel|wedges?|slices?|halves|pieces"
     r"|chunks|shavings|rashers?|yolks?|pods?|threads|strands|spears)$"
-    r"|(?<=egg) whites?$|(?<=fennel) bulbs$|(?<=cinnamon) sticks?$|(?:(?<=lemon)|(?<=lime)) juice$"
+    r"|(?<=cumin) seeds$|(?<=egg) whites?$|(?<=fennel) bulbs$|(?<=cinnamon) sticks?$"
+    r"|(?:(?<=lemon)|(?<=lime)) juice$"
     r"|(?<=\w{4})(?:blätter|blättchen|röschen|abrieb)$|(?<=zitronen)(?:schale|saft)$|(?<=\bei)(?:gelbe?|weiß|weiss)$"
     r"|^(?:jaunes?|blancs?) d['’](?=(?:œ|oe)uf)|^zestes? d(?:e |['’])|^jus de (?=citron)",
     re.IGNORECASE,
@@ -86,6 +90,7 @@ def to_product_line(line: ShoppingListLine) -> ShoppingListLine:
     """
     if line.code:
         return line
+    line = replace(line, words=_OPTIONAL_ENDING.sub("", line.words).replace("m.-gro", "mittelgro"))
     is_counted = line.pack_size is None and (line.quantity is None or line.quantity.unit == _PIECES)
     without_count = replace(line, quantity=None) if is_counted else line
     if match := _PORTION_PREFIX.match(line.words):
@@ -109,14 +114,22 @@ def to_product_line(line: ShoppingListLine) -> ShoppingListLine:
 def list_readings(line: ShoppingListLine) -> list[str]:
     """Return the texts that may name a line's product, the most literal first.
 
-    A remark that excludes something, such as "(no nuts)", is part of every reading.
+    A remark that excludes something, such as "(no nuts)", is part of every reading, and so is a size such as (2").
     """
-    exclusions = "".join(f", {note}" for note in line.note.split("; ") if _EXCLUSION.fullmatch(note))
+    notes = line.note.split("; ")
+    constraints = "".join(f" ({note})" for note in notes if _EXCLUSION.fullmatch(note) or _is_dimension(note))
     readings = []
     for text in _iter_alternatives(line.words):
         plain = _remove_preparation(text, keep_participles=False)
         readings += [_remove_preparation(text, keep_participles=True), plain, _PART.sub("", plain)]
-    return [reading + exclusions for reading in dict.fromkeys(readings) if reading][:MAX_READINGS]
+    return [reading + constraints for reading in dict.fromkeys(readings) if reading][:MAX_READINGS]
+
+
+def _is_dimension(note: str) -> bool:
+    """Return whether a remark is only a length or rating. A weight or volume would restate the amount."""
+    tokens = tokenizer.tokenize(note)
+    measure = parse_measure(tokens[0]) if len(tokens) == 1 else None
+    return measure is not None and measure.unit not in ("g", "ml")
 
 
 def _iter_alternatives(text: str) -> Iterator[str]:

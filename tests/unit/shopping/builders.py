@@ -25,7 +25,7 @@ from tests.unit.web.harness import LocalCoop, Record, listing_record, stock_reco
 
 FLOUR = ["Food", "Flour"]
 BOLTS = ["Hardware", "Bolts"]
-PRICED = {"price_minor": 100, "currency": "EUR"}
+PRICED: dict[str, Any] = {"price_minor": 100, "currency": "EUR"}
 
 
 def product_records(sku: str, title: str, price: int, quantity: int | None = 20, **fields: Any) -> list[Record]:

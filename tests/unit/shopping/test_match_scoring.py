@@ -32,6 +32,7 @@ def score_title(text: str, title: str, /, **fields: Any) -> MatchScore:
         ("adapter VGA to HDMI", "VGA to HDMI adapter", "Adapter HDMI to VGA", "en"),
         ("Adapter USB-C auf USB-A", "Adapter USB-C auf USB-A", "Adapter USB-A auf USB-C", "de"),
         ("adapter USB-C to Lightning", "USB-C to Lightning adapter", "Lightning to USB-C adapter", "en"),
+        ("converter 12V to 230V", "Converter 12 V to 230 V", "Converter 230 V to 12 V", "en"),
         ("USB-A cable", "USB-A cable", "USB-C cable", "en"),
         ("shirt size L", "Shirt, size L", "Shirt, size S", "en"),
         ("milk chocolate", "Milk chocolate", "Chocolate milk", "en"),

@@ -18,6 +18,7 @@ STOCK = {
         *("Norvik phone S24 128 GB black", "Norvik phone S24+ 128 GB black"),
         *("Adapter HDMI to VGA", "Adapter VGA to HDMI", "HDMI cable 1 m", "HDMI cable 2 m"),
         *('Ball valve brass 1/2"', 'Ball valve brass 1-1/2"', 'Ball valve brass 2-1/2"', 'Ball valve brass 2"'),
+        *("German-English dictionary", "English-German dictionary", "Dumbbell 2.5 kg"),
         *("Chocolate with nuts", "Chocolate, dark", "Wheat flour 1 kg", "Butter 250 g", "Walnuts 200 g", "Garlic"),
         *("Tomatoes", "Chopped tomatoes 400 g", "Icing sugar 250 g", "Carrots 1 kg", "Rice 1 lb", "Honey 250 g"),
     ),
@@ -58,6 +59,8 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
         ("1 Adapter VGA to HDMI", 1, "Adapter VGA to HDMI"),
         ("HDMI cable 2 m", 1, "HDMI cable 2 m"),
         ('1 ball valve 2"', 1, 'Ball valve brass 2"'),
+        ('1 ball valve (2")', 1, 'Ball valve brass 2"'),
+        ("1 English-German dictionary", 1, "English-German dictionary"),
         ("3 Spiralbohrer 5 mm", 3, "Spiralbohrer HSS 5 mm"),
         ("chocolate without nuts", 1, "Chocolate, dark"),
         ("1.5kg/3lb 5oz flour", 2, "Wheat flour 1 kg"),
@@ -86,7 +89,7 @@ def test_plan_buys_what_the_line_names(store: ShoppingScenario, text: str, quant
 
 
 @pytest.mark.parametrize(
-    "text", ['1 ball valve 3"', "1 Norvik Pro tool belt", "1 HDMI cable 3 m", "1 Norvik phone S25"]
+    "text", ['1 ball valve 3"', "1 Norvik Pro tool belt", "1 HDMI cable 3 m", "2 dumbbells 5 kg", "1 Norvik phone S25"]
 )
 def test_similar_product_is_shown_but_not_bought(store: ShoppingScenario, text: str) -> None:
     match = store.match_text(text)

@@ -15,6 +15,7 @@ from coopnode.shopping.recipe_lines import list_readings, to_product_line
         ("3 cloves garlic", "garlic", None),
         ("2 large cloves garlic", "garlic", None),
         ("2.5cm/1in piece fresh ginger", "fresh ginger", None),
+        ("2 Zehe/n Knoblauch", "Knoblauch", None),
         ("3 bay leaves", "bay leaves", None),
         ("Finely grated zest and juice of 2 limes", "limes", 2),
         ("2 große Zehen Knoblauch", "Knoblauch", None),
@@ -57,7 +58,7 @@ def test_portion_maps_to_whole_product(text: str, words: str, pieces: int | None
         ("2 tbsp butter or olive oil", ["butter", "olive oil"]),
         ("50 g fein gehackte Mandeln", ["Mandeln"]),
         ("2 oignons finement émincés", ["oignons"]),
-        ("chocolate (no nuts)", ["chocolate, no nuts"]),
+        ("chocolate (no nuts)", ["chocolate (no nuts)"]),
     ],
 )
 def test_readings_go_from_literal_to_plain(text: str, readings: list[str]) -> None:
