@@ -29,6 +29,11 @@ class TripItem:
     """For the whole quantity."""
 
     @property
+    def product(self) -> MatchedProduct:
+        """The matched product that the offer belongs to."""
+        return next(product for product in self.match.products if self.offer in product.offers)
+
+    @property
     def replaced_product(self) -> MatchedProduct | None:
         """The product that was shown for the line, if this item is a substitute for it."""
         shown = self.match.cheapest_product

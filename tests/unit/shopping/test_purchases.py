@@ -39,6 +39,16 @@ def create_coop(path: Path) -> LocalCoop:
             for index, title in enumerate(titles)
         ]
     )
+    # A wrong barcode makes these two one product.
+    shop.publish_records(
+        [
+            listing_record(sku, title, language="en", gtin="2010000000014", price_minor=price, currency="EUR")
+            for sku, title, price in (
+                ("lens", "Lens for Acme camera C7", 90),
+                ("camera", "Acme camera C7 with lens", 900),
+            )
+        ]
+    )
     return coop
 
 
@@ -54,6 +64,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
         ("1 Norvik drill D18 with battery", 1, "Norvik drill D18 with battery"),
         ("1 Norvik drill D18", 1, "Norvik drill D18 with battery"),
         ("1 battery for Norvik drill D18", 1, "Battery for Norvik drill D18"),
+        ("1 Acme camera C7 with lens", 1, "Acme camera C7 with lens"),
         ("1 Norvik Pro tool set", 1, "Norvik Pro tool set"),
         ("1 Norvik phone S24+ 128 GB black", 1, "Norvik phone S24+ 128 GB black"),
         ("1 Adapter VGA to HDMI", 1, "Adapter VGA to HDMI"),
