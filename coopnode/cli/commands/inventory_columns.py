@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,16 +18,19 @@ if TYPE_CHECKING:
     from coopnode.inventory.importers.tables import TableSource
 
 
-def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable[str], *, interactive: bool) -> None:
+def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Sequence[str], *, interactive: bool) -> None:
     """Determine and save the column mapping of `file`, applying `changes` such as "VK=price".
 
     Raises InvalidInputError for an invalid mapping, and an error if the file is unreadable.
     """
     from coopnode.inventory.importers import column_mapping
-    from coopnode.inventory.importers.reader import open_table
+    from coopnode.inventory.importers.reader import has_vendor_format, open_table
 
     saved_mapping = import_pipeline.load_column_mappings(data_dir, file)
     table = open_table(file, saved_mapping)
+    if not changes and saved_mapping(table.names) is None and has_vendor_format(table):
+        output.print_note(f"{file.name} has a known format and needs no mapping. To override it, use --column.")
+        return
     suggestions = column_mapping.suggest_mapping(table, saved_mapping(table.names))
     mapping = {column: suggestion.field for column, suggestion in zip(table.columns, suggestions, strict=True)}
     for change in changes:
@@ -51,7 +54,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable
 
 def _apply_change(mapping: dict[str, str], change: str) -> None:
     """Apply one column mapping, such as "VK=price" (column=field). The field's previous column is then ignored."""
-    from coopnode.inventory.importers.column_mapping import ATTRIBUTE_FIELD, FIELD_LABELS, IGNORED
+    from coopnode.inventory.importers.column_mapping import ATTRIBUTE_FIELD, FIELD_LABELS, IGNORED, UNDECIDED
 
     name, equals, field = change.rpartition("=")
     column, field = " ".join(name.split()).casefold(), field.strip().casefold()
@@ -67,7 +70,7 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
         )
     if field != ATTRIBUTE_FIELD:
         for other, other_field in mapping.items():
-            if other_field == field:
+            if other_field.removesuffix(UNDECIDED) == field:
                 mapping[other] = IGNORED
     mapping[column] = field
 

@@ -1,6 +1,7 @@
 """Streaming exporter for Data Food Consortium (DFC) JSON-LD, as used by Open Food Network.
 
-Each listing becomes a SuppliedProduct (description), a CatalogItem (stock) and an Offer (price).
+Each listing becomes a SuppliedProduct (description), a CatalogItem (stock) and an Offer (price). The price is
+the one that a shop advertises, because Open Food Network shows it to buyers as it is.
 """
 
 from __future__ import annotations
@@ -11,12 +12,48 @@ from typing import Any
 
 import msgspec
 
+from coopnode.catalog.unit_prices import get_listing_amount
 from coopnode.common.money import to_decimal
-from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.common.units import BaseUnit
+from coopnode.inventory.exporters.dfc_product_types import find_product_type
+from coopnode.inventory.exporters.models import ExportSeller, compute_advertised_price, get_tax_bp
 from coopnode.inventory.importers.models import ImportedListing
 
 CONTEXT = "https://w3id.org/dfc/ontology/context/context_1.16.0.json"
-UNITS = {"C62": "Piece", "KGM": "Kilogram", "GRM": "Gram", "LTR": "Litre", "MLT": "Millilitre"}
+UNITS = {
+    "C62": "Piece",
+    "PR": "Pair",
+    "DZN": "Dozen",
+    "KGM": "Kilogram",
+    "GRM": "Gram",
+    "TNE": "Tonne",
+    "LBR": "PoundMass",
+    "ONZ": "Ounce",
+    "LTR": "Litre",
+    "DLT": "Decilitre",
+    "CLT": "Centilitre",
+    "MLT": "Millilitre",
+    "MTR": "Metre",
+    "CMT": "Centimetre",
+    "XBG": "Bag",
+    "XBO": "Bottle",
+    "XBX": "Box",
+    "XBJ": "Bucket",
+    "XBH": "Bunch",
+    "XBE": "Bundle",
+    "XCA": "Can",
+    "XCT": "Carton",
+    "XCR": "Crate",
+    "XJR": "Jar",
+    "XNT": "Net",
+    "XPK": "Package",
+    "XPT": "Pot",
+    "XPJ": "Punnet",
+    "XRO": "Roll",
+    "XPU": "Tray",
+    "XTD": "Tube",
+}
+_BASE_UNITS = {BaseUnit.KILOGRAM: "Kilogram", BaseUnit.LITER: "Litre", BaseUnit.METER: "Metre", BaseUnit.PIECE: "Piece"}
 CURRENCIES = {
     "EUR": "dfc-m:Euro",
     "GBP": "dfc-m:PoundSterling",
@@ -52,11 +89,9 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
         "@type": "dfc-b:SuppliedProduct",
         "dfc-b:name": listing["title"],
         "dfc-b:description": listing.get("text"),
-        "dfc-b:hasQuantity": {
-            "@type": "dfc-b:QuantitativeValue",
-            "dfc-b:hasUnit": f"dfc-m:{UNITS.get(listing.get('unit', 'C62'), 'Piece')}",
-            "dfc-b:value": _from_milli(listing.get("pack_milli", 1_000)),
-        },
+        "dfc-b:hasType": f"dfc-pt:{product_type}" if (product_type := find_product_type(listing)) else None,
+        "dfc-b:URL": listing.get("url") or listing_url,
+        "dfc-b:hasQuantity": _build_quantity(listing),
         "dfc-b:image": listing.get("image_urls"),
         "dfc-b:referencedBy": item,
     }
@@ -73,13 +108,11 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
         currency = listing["currency"]
         price = {
             "@type": "dfc-b:Price",
-            "dfc-b:value": _normalize_number(
-                to_decimal(listing["price_minor"], currency) / listing.get("base_quantity", 1)
-            ),
+            "dfc-b:value": _normalize_number(to_decimal(compute_advertised_price(listing), currency)),
             "dfc-b:hasUnit": CURRENCIES.get(currency, EU_CURRENCY_IRI + currency),
         }
-        if "tax_bp" in listing:
-            price["dfc-b:VATrate"] = _normalize_number(Decimal(listing["tax_bp"]).scaleb(-2))
+        if (tax_bp := get_tax_bp(listing)) is not None:
+            price["dfc-b:VATrate"] = _normalize_number(Decimal(tax_bp).scaleb(-2))
         yield {
             "@id": offer,
             "@type": "dfc-b:Offer",
@@ -87,6 +120,17 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
             "dfc-b:hasPrice": price,
             "dfc-b:stockLimitation": stock,
         }
+
+
+def _build_quantity(listing: dict[str, Any]) -> dict[str, Any]:
+    """Return the contents of one unit of sale, converted if the vocabulary lacks its unit, or else one piece."""
+    unit, value = UNITS.get(listing.get("unit", "C62")), _from_milli(listing.get("pack_milli", 1_000))
+    if unit is None:
+        amount = get_listing_amount(listing)
+        unit, value = "Piece", 1
+        if amount is not None and amount[0] in _BASE_UNITS:
+            unit, value = _BASE_UNITS[amount[0]], _from_milli(max(round(amount[1] / 1_000), 1))
+    return {"@type": "dfc-b:QuantitativeValue", "dfc-b:hasUnit": f"dfc-m:{unit}", "dfc-b:value": value}
 
 
 def _total_stock(product_listing: ImportedListing) -> Decimal | int | None:

@@ -1,29 +1,32 @@
 """Exporter for Google Merchant product feeds, following Google's product data specification.
 
 Most price comparison sites and marketplaces accept this format. Listings without a price are omitted because they would
-be rejected.
+be rejected. Prices include tax, except in US and Canadian dollars, where the `tax` attribute gives the rate.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from typing import Any
 
-from coopnode.catalog.unit_prices import to_piece_price
-from coopnode.common.money import format_milli, format_minor
+from coopnode.common.money import format_milli, format_minor, format_tax_rate
 from coopnode.common.xml import escape_text
-from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.exporters.models import ExportSeller, compute_advertised_price, get_tax_bp
 from coopnode.inventory.importers.html_to_text import truncate_utf8
 from coopnode.inventory.importers.models import ImportedListing
+from coopnode.inventory.importers.price_tiers import prices_include_tax
 
 MAX_TITLE_CHARS, MAX_DESCRIPTION_CHARS, MAX_ID_BYTES = 150, 5_000, 50
 """Google rejects products with longer values."""
 MAX_ADDITIONAL_IMAGES = 10
 NAMESPACE = "http://base.google.com/ns/1.0"
 _MEASURES = {"KGM": "kg", "GRM": "g", "LTR": "l", "MLT": "ml", "MTR": "m", "CMT": "cm", "MTK": "sqm", "C62": "ct"}
+_MEASURES |= {"LBR": "lb", "ONZ": "oz", "CLT": "cl", "OZA": "floz", "PTL": "pt", "QTL": "qt", "GLL": "gal", "FOT": "ft"}
 _COLUMNS = (
     *("id", "title", "description", "link", "image_link", "additional_image_link", "availability", "price", "brand"),
     *("gtin", "mpn", "identifier_exists", "product_type", "item_group_id", "shipping_weight", "unit_pricing_measure"),
+    "tax",
 )
 
 
@@ -48,9 +51,23 @@ def write_xml(products: Iterable[ImportedListing], seller: ExportSeller) -> Iter
         f"<description>{escape_text(seller.name)}</description>\n"
     )
     for item in _iter_items(products, seller):
-        fields = (f"<g:{name}>{escape_text(value)}</g:{name}>" for name in _COLUMNS for value in item.get(name, ()))
+        fields = (_format_element(name, value) for name in _COLUMNS for value in item.get(name, ()))
         yield f"<item>{''.join(fields)}</item>\n"
     yield "</channel>\n</rss>\n"
+
+
+def _format_element(name: str, value: str) -> str:
+    if name == "tax":
+        country, _region, rate, _ships = value.split(":")
+        return f"<g:tax><g:country>{country}</g:country><g:rate>{rate}</g:rate></g:tax>"
+    return f"<g:{name}>{escape_text(value)}</g:{name}>"
+
+
+def _format_tax(listing: dict[str, Any]) -> str:
+    tax_bp = get_tax_bp(listing)
+    if tax_bp is None or prices_include_tax(listing["currency"]):
+        return ""
+    return f"{listing['currency'][:2]}::{format_tax_rate(tax_bp)}:"  # country:region:rate:tax_ship
 
 
 def _quote_cell(cell: str) -> str:
@@ -78,7 +95,8 @@ def _build_item(product: ImportedListing, seller: ExportSeller) -> dict[str, tup
         "image_link": tuple(image_urls[:1]),
         "additional_image_link": tuple(image_urls[1 : 1 + MAX_ADDITIONAL_IMAGES]),
         "availability": ("in_stock" if is_in_stock(product) else "out_of_stock",),
-        "price": (format_minor(to_piece_price(listing["price_minor"], listing), listing["currency"]),),
+        "price": (format_minor(compute_advertised_price(listing), listing["currency"]),),
+        "tax": (_format_tax(listing),),
         "brand": (listing.get("brand", ""),),
         "gtin": (listing.get("gtin", ""),),
         "mpn": (listing.get("mpn", ""),),

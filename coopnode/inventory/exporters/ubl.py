@@ -1,13 +1,15 @@
 """Exporter for the UBL 2.1 Catalogue, the price list format of procurement systems.
 
-The format has no quantities, only an orderable flag. Elements are written in the order that the OASIS schema requires;
-a test validates the output against it.
+The format has no quantities, only an orderable flag. Prices exclude tax; those calculated from gross prices have
+extra decimals. Elements are written in the order that the OASIS schema requires; a test
+validates the output against it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
+from decimal import Decimal
 from itertools import chain
 from typing import Any
 
@@ -15,10 +17,12 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_milli, format_tax_rate
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element, close_document, open_document
 from coopnode.inventory.exporters.google_merchant import is_in_stock
-from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.exporters.models import ExportSeller, get_tax_bp
 from coopnode.inventory.importers.models import ImportedListing
+from coopnode.inventory.importers.price_tiers import to_net_price
+from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate, is_tax_included
 
-PIECE_UNIT = "C62"
+PIECE_UNIT, PACK_UNIT = "C62", "XPK"
 
 
 def write_catalog(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[str]:
@@ -56,20 +60,22 @@ def _line_elements(number: int, product: ImportedListing, seller: ExportSeller) 
     listing = product.listing
     unit = listing.get("unit", PIECE_UNIT)
     pack = format_milli(listing["pack_milli"]) if "pack_milli" in listing else ""
+    order_unit = PIECE_UNIT if pack else unit
+    if pack and unit == PIECE_UNIT:
+        order_unit = PACK_UNIT  # so that a price per unit cannot be read as the price of one of its pieces
     return (
         basic_element("ID", str(number))
         + basic_element("OrderableIndicator", str(is_in_stock(product)).lower())
-        + basic_element("OrderableUnit", PIECE_UNIT if pack else unit)
+        + basic_element("OrderableUnit", order_unit)
         + basic_element("ContentUnitQuantity", pack, unitCode=unit)
-        + basic_element(
-            "MinimumOrderQuantity", str(listing.get("min_quantity", "")), unitCode=PIECE_UNIT if pack else unit
-        )
-        + _price_elements(listing)
+        + basic_element("OrderQuantityIncrementNumeric", str(listing.get("quantity_step", "")))
+        + basic_element("MinimumOrderQuantity", str(listing.get("min_quantity", "")), unitCode=order_unit)
+        + _price_elements(listing, order_unit)
         + aggregate_element("Item", _item_elements(product, seller.listing_url(product.sku)))
     )
 
 
-def _price_elements(listing: dict[str, Any]) -> str:
+def _price_elements(listing: dict[str, Any], order_unit: str) -> str:
     """Return the elements for the base price and each price tier."""
     if "price_minor" not in listing:
         return ""
@@ -77,15 +83,23 @@ def _price_elements(listing: dict[str, Any]) -> str:
     return "".join(
         aggregate_element(
             "RequiredItemLocationQuantity",
-            basic_element("MinimumQuantity", str(min_quantity or ""), unitCode=PIECE_UNIT)
+            basic_element("MinimumQuantity", str(min_quantity or ""), unitCode=order_unit)
             + aggregate_element(
                 "Price",
-                amount_element("PriceAmount", minor, currency)
-                + basic_element("BaseQuantity", str(listing.get("base_quantity", "")), unitCode=PIECE_UNIT),
+                amount_element("PriceAmount", _to_net(minor, listing), currency)
+                + basic_element("BaseQuantity", str(listing.get("base_quantity", "")), unitCode=order_unit),
             ),
         )
         for min_quantity, minor in tiers
     )
+
+
+def _to_net(price_minor: int, listing: dict[str, Any]) -> Decimal:
+    tax_bp = get_tax_bp(listing)
+    if not tax_bp or not is_tax_included(listing):
+        return Decimal(price_minor)
+    net = to_net_price(price_minor, tax_bp)
+    return Decimal(net.numerator) / net.denominator
 
 
 def _item_elements(product: ImportedListing, listing_url: str) -> str:
@@ -123,11 +137,12 @@ def _item_elements(product: ImportedListing, listing_url: str) -> str:
 
 
 def _tax_elements(listing: dict[str, Any]) -> str:
-    if "tax_bp" not in listing:
+    tax, tax_bp = get_tax_rate(listing), get_tax_bp(listing)
+    if tax.category is TaxCategory.UNKNOWN:
         return ""
-    percent = format_tax_rate(listing["tax_bp"])
+    percent = "" if tax_bp is None else format_tax_rate(tax_bp)
     return (
-        basic_element("ID", "S" if listing["tax_bp"] else "Z")
+        basic_element("ID", tax.category)
         + basic_element("Percent", percent)
         + aggregate_element("TaxScheme", basic_element("ID", "VAT"))
     )

@@ -15,7 +15,6 @@ from dataclasses import replace
 from typing import Any
 from urllib.parse import urlencode
 
-from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
@@ -31,9 +30,10 @@ from coopnode.inventory.feeds.connector_protocol import (
     ProductBatch,
 )
 from coopnode.inventory.feeds.models import FeedConfig
-from coopnode.inventory.importers.formats.shopify import ShopifyProduct, map_columns
+from coopnode.inventory.importers.formats.shopify import PRODUCTS, prepare_variants
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.reader import ImportedStockLevel, RowResult
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, RowResult
+from coopnode.inventory.importers.table_formats import ApiRowParser
 from coopnode.inventory.importers.tables import TableRow
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
 
@@ -81,8 +81,9 @@ _LEVELS_QUERY = """query ($id: ID!) {
 _GRAMS_PER_UNIT = {"GRAMS": 1.0, "KILOGRAMS": 1_000.0, "OUNCES": 28.349523125, "POUNDS": 453.59237}
 _COLUMNS = (
     *("url handle", "title", "description", "vendor", "type", "product category", "tags", "status", "sku", "price"),
-    *("published on online store", "barcode", "weight value (grams)", "inventory tracker", "inventory quantity"),
+    *("published on online store", "barcode", "weight value (grams)", "inventory tracker"),
     *("continue selling when out of stock", "product image url"),
+    *(f"option{number} {part}" for number in (1, 2, 3) for part in ("name", "value")),
 )
 
 
@@ -93,7 +94,7 @@ class ShopifyConnector:
         self._base_url = feed.source
         self._secret = secret
         self._currency = feed.currency
-        self._columns = map_columns(_COLUMNS)
+        self._parsers: dict[str, ApiRowParser] = {}
         self._prices_exclude_tax = False
 
     def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
@@ -274,18 +275,14 @@ class ShopifyConnector:
         raise FeedSourceError("The source is rate limiting requests. Increase the feed's interval.")
 
     def _parse_variant(self, variant: Json, currency: str, main_location_id: str) -> RowResult:
-        row = _to_export_row(variant)
-        image_rows = [
-            TableRow(row.number, row.line, {"product image url": url}) for url in _image_urls(variant["product"])
-        ]
-        product = ShopifyProduct(variant["product"]["handle"], [row, *image_rows], self._columns, currency)
-        try:
-            skip_reason = product.get_skip_reason()
-            if skip_reason:
-                return row.to_skipped_row(skip_reason)
-            listing = product.parse_variant(row, has_siblings=variant["product"]["variantsCount"]["count"] > 1)
-        except ParseError as error:
-            return row.to_bad_row(error.message)
+        if currency not in self._parsers:
+            self._parsers[currency] = ApiRowParser(PRODUCTS, _COLUMNS, currency)
+        parser = self._parsers[currency]
+        row = parser.name_cells(_to_export_row(variant))
+        (prepared,) = prepare_variants([row], has_siblings=variant["product"]["variantsCount"]["count"] > 1)
+        listing = parser.parse(prepared)
+        if not isinstance(listing, ImportedListing):
+            return listing
         if self._prices_exclude_tax and variant["taxable"]:
             listing.listing["tax_included"] = False
         stock = tuple(_parse_stock(variant, main_location_id))
@@ -306,6 +303,7 @@ def _to_export_row(variant: Json) -> TableRow:
         "tags": ", ".join(product.get("tags") or ()),
         "status": product.get("status"),
         "published on online store": "true" if product.get("publishedAt") else "false",
+        "product image url": next(iter(_image_urls(product)), ""),
         "sku": variant.get("sku"),
         "price": variant.get("price"),
         "barcode": variant.get("barcode"),

@@ -1,28 +1,36 @@
 """Suggest which listing field (title, price and so on) each column of an unrecognized table holds.
 
 Suggestions come with a reason and take effect only after the user confirms them. Columns are scored by header and by
-cell contents; if the two disagree, the contents win. Each field goes to the best-scoring column.
+cell contents; if the two disagree, the contents win. Each field goes to the best-scoring column. Costs, recommended
+prices and order limits are never suggested as the price or the stock, and of two equally good columns neither is.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 from itertools import islice
 
-from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
-from coopnode.inventory.importers.fields import normalize_barcode
+from coopnode.inventory.importers.column_names import (
+    NOT_SELLING_PRICE,
+    NOT_STOCK,
+    describe_price_column,
+    normalize_name,
+)
+from coopnode.inventory.importers.fields import normalize_barcode, parse_bool
 from coopnode.inventory.importers.formats import native_csv
-from coopnode.inventory.importers.tables import TableHeader, TableRow, TableSource
+from coopnode.inventory.importers.tables import TableRow, TableSource
 from coopnode.protocol.catalog.records import is_valid_gtin
 
 IGNORED = ""
 """The mapping target for a column that is not imported."""
+UNDECIDED = "?"
+"""Follows the field of columns that fit it equally well, as in "price?". The user has to choose one."""
 ATTRIBUTE_FIELD = "attribute"
 """The mapping target for a column that becomes a product attribute named after the column."""
 FIELD_LABELS: dict[str, str] = {
@@ -30,6 +38,13 @@ FIELD_LABELS: dict[str, str] = {
     "title": "Product name",
     "text": "Description",
     "price": "Price",
+    "sale_price": "Sale price",
+    "discount_percent": "Discount in percent",
+    "sale_from": "First day of the sale",
+    "sale_until": "Last day of the sale",
+    "published": "For sale (yes/no)",
+    "archived": "Archived (yes/no)",
+    "variant_name": "Variant name",
     "currency": "Currency",
     "quantity": "Stock quantity",
     "available": "In stock (yes/no)",
@@ -69,9 +84,20 @@ _HEADER_KEYWORDS = {
     " designation libelle nom nombre nome naam omschrijving nazwa towar designacao namn benamning navn",
     "text": "text description beschreibung langtext langbeschreibung details",
     "price": "price preis vk verkaufspreis brutto endpreis bruttopreis prix pvp precio prezzo prijs cena preco pris"
-    " pvttc",
+    " pvttc retail rate netto nettopreis ladenpreis einzelpreis stuckpreis listenpreis vkpreis vkbrutto vknetto"
+    " tarif pv pu ttc ht puht pvht puttc selling sell prices preise each",
+    "sale_price": "promo promotion special angebot angebotspreis aktionspreis sonderpreis solde reduit discounted",
+    "discount_percent": "discount rabatt nachlass remise reduction",
+    "published": "status statut active aktiv actif published enabled visible online sichtbar publie",
+    "archived": "archived archiviert archive discontinued deleted geloscht gesperrt inactive inaktiv"
+    " ausgelistet hidden",
+    "variant_name": "variation variant variante ausfuhrung declinaison",
+    "min_quantity": "moq mindestbestellmenge mindestmenge mindestabnahme",
+    "base_quantity": "pe preiseinheit preisbasis",
+    "deposit": "deposit pfand consigne",
     "currency": "currency wahrung devise moneda valuta waluta moeda",
     "quantity": "quantity qty stock bestand menge best lagerbestand anzahl lager quantite qte existencias cantidad"
+    " inventory onhand soh qoh hand vorrat istbestand lagermenge inventaire"
     " giacenza quantita voorraad aantal stan ilosc estoque quantidade antal",
     "available": "available verfugbar lieferbar disponible disponibile beschikbaar dostepny",
     "location": "location warehouse standort filiale lagerort emplacement depot almacen magazzino locatie",
@@ -92,6 +118,17 @@ _TITLE_OR_DESCRIPTION_WORDS = frozenset(
 )
 """Headers that mean either title or description; the length of the cells decides."""
 _FIELD_BY_KEYWORD = {word: name for name, words in _HEADER_KEYWORDS.items() for word in words.split()}
+_WEAK_KEYWORDS = frozenset({
+    "id", "nr", "no", "num", "number", "nummer", "numero", "article", "artikel", "product", "produkt",
+})  # fmt: skip
+"""They lose against a more specific word in another column: "ID" against "Internal Reference"."""
+_PREFERRED_NAMES = {
+    "price": re.compile(r"sell|sales|retail|regular|vk|verkauf|laden|endpreis|vente|\bpv"),
+    "quantity": re.compile(r"stock|hand|store|inventor|availab|bestand|lager|vorrat|dispo"),
+}
+_PLACEHOLDER_NAME = re.compile(r"([a-z]{0,2}|col|column|field|spalte|feld|colonne|champ|unnamed) ?\d*")
+_NOT_MONEY = re.compile(r"weight|gewicht|poids|group|gruppe|code|date|datum")
+_NAMED_SCORE = 60
 _SAMPLE_ROWS = 200
 _MAX_EXAMPLES = 3
 
@@ -110,6 +147,8 @@ class MappingReason(StrEnum):
     UNIQUE = "the values are unique"
     SHORT_TEXT = "the values are short, distinct texts"
     LONG_TEXT = "the values are long texts"
+    AMBIGUOUS = "several columns fit: choose one"
+    NOT_FOR_BUYERS = "not a selling price or a stock level"
     UNKNOWN = "not recognized"
 
 
@@ -157,29 +196,17 @@ def validate_mapping(mapping: ColumnMapping) -> None:
     """Raise ParseError if a field is unknown or mapped twice, or the title is missing (except in stock-only tables)."""
     fields = [field for field in mapping.values() if field not in (IGNORED, ATTRIBUTE_FIELD)]
     for field in fields:
-        if field not in FIELD_LABELS:
+        name = field.removesuffix(UNDECIDED)
+        if name not in FIELD_LABELS:
             raise ParseError("'{field}' is not a known field", field=field[:40])
-        if fields.count(field) > 1:
+        if name not in fields:
+            raise ParseError("several columns may be '{field}': choose one of them", field=Message(FIELD_LABELS[name]))
+        if name == field and fields.count(field) > 1:
             raise ParseError(
                 "two columns are mapped to '{field}': choose one of them", field=Message(FIELD_LABELS[field])
             )
-    if "title" not in fields and not native_csv.is_stock_only(frozenset(fields)):
+    if "title" not in fields and not native_csv.matches_format(frozenset(fields)):
         raise ParseError("one column must be mapped to the product name")
-
-
-def apply_mapping(table: TableSource, mapping: ColumnMapping) -> TableSource:
-    """Rename the columns of `table` so that it can be read in the native CSV format."""
-    columns, names = [], []
-    for name, column in zip(table.header, table.columns, strict=True):
-        field = mapping.get(column, IGNORED)
-        if field == ATTRIBUTE_FIELD and not column.startswith(native_csv.ATTRIBUTE_PREFIX):
-            columns.append(f"{native_csv.ATTRIBUTE_PREFIX}{column}")
-            names.append(f"{native_csv.ATTRIBUTE_PREFIX}{name}")
-        else:
-            # Give skipped columns a name that matches no field: one may be called "price".
-            columns.append(column if field == ATTRIBUTE_FIELD else field or f"\0{column}")
-            names.append(name)
-    return replace(table, parsed_header=TableHeader(table.header_row, tuple(names), tuple(columns)))
 
 
 # Scoring
@@ -188,37 +215,111 @@ def apply_mapping(table: TableSource, mapping: ColumnMapping) -> TableSource:
 def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[int, tuple[str, MappingReason]]:
     """Greedily assign each listing field to the table column that scores highest for it."""
     scores = [
+        _score_column(name, [cell for cell in column_cells if cell], len(column_cells))
+        for name, column_cells in zip(table.header, cells, strict=True)
+    ]
+    _reinterpret_prices(table.header, scores)
+    ranking = [
         (score, -index, field, reason)
-        for index, column in enumerate(table.columns)
-        for field, (score, reason) in _score_column(
-            column, [cell for cell in cells[index] if cell], len(cells[index])
-        ).items()
+        for index, column_scores in enumerate(scores)
+        for field, (score, reason) in column_scores.items()
     ]
     assignments: dict[int, tuple[str, MappingReason]] = {}
     assigned_fields = set()
-    for _score, index, field, reason in sorted(scores, reverse=True):
-        if -index not in assignments and (field not in assigned_fields or field == ATTRIBUTE_FIELD):
+    for score, index, field, reason in sorted(ranking, reverse=True):
+        if -index in assignments or (field in assigned_fields and field not in (IGNORED, ATTRIBUTE_FIELD)):
+            continue
+        assigned_fields.add(field)
+        rivals = [
+            other
+            for other, other_scores in enumerate(scores)
+            if other not in assignments and field in other_scores and other_scores[field][0] == score
+        ]
+        if field in _PREFERRED_NAMES and len(rivals) > 1:
+            assignments |= dict.fromkeys(rivals, (field + UNDECIDED, MappingReason.AMBIGUOUS))
+        else:
             assignments[-index] = field, reason
-            assigned_fields.add(field)
     return assignments
 
 
-def _score_column(column: str, cells: list[str], row_count: int) -> dict[str, tuple[int, MappingReason]]:
+def _reinterpret_prices(header: Sequence[str], scores: list[dict[str, tuple[int, MappingReason]]]) -> None:
+    """Prefer the gross price of a net and gross pair. Beside another price, "Sale price" is a reduced one."""
+    named = [index for index, fits in enumerate(scores) if fits.get("price", (0,))[0] >= _NAMED_SCORE]
+    has_gross = any(describe_price_column(header[index]).tax_included for index in named)
+    for index in named if len(named) > 1 else ():
+        if normalize_name(header[index]).startswith("sale price"):
+            scores[index] = {"sale_price": (_NAMED_SCORE, MappingReason.NAME)}
+        elif has_gross and describe_price_column(header[index]).tax_included is False:
+            scores[index] = {}
+
+
+def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tuple[int, MappingReason]]:
     """Score how well each listing field fits a table column, by the column's name and values."""
-    scores = _score_values(cells, row_count)
-    exact = native_csv.field_for_column(column)
-    if column.startswith(native_csv.ATTRIBUTE_PREFIX):
+    if name.casefold().startswith(native_csv.ATTRIBUTE_PREFIX):
         return {ATTRIBUTE_FIELD: (100, MappingReason.NAME)}
-    words = dict.fromkeys(_FIELD_BY_KEYWORD[word] for word in _tokenize_header(column) if word in _FIELD_BY_KEYWORD)
-    if not _TITLE_OR_DESCRIPTION_WORDS.isdisjoint(_tokenize_header(column)):
-        words |= dict.fromkeys(("title", "text"))
-    name_matches = [(word, 60, MappingReason.PART_OF_NAME) for word in words]
-    if exact in FIELD_LABELS:
-        name_matches.append((exact, 100, MappingReason.NAME))
-    for field, score, reason in name_matches:
-        if _values_fit_field(field, cells):
+    words, exact = normalize_name(name), native_csv.field_for_column(name.casefold())
+    if exact and exact not in _PREFERRED_NAMES and _values_fit_field(exact, cells):
+        return {exact: (200, MappingReason.NAME)}
+    name_scores = _score_name(words) | ({exact: 100} if exact else {})
+    is_numeric = _matching_fraction(cells, _is_number) > 0.5
+    is_amount = (is_numeric or not cells) and not {"sku", "gtin", "mpn"} & name_scores.keys()
+    if is_amount and not exact and NOT_SELLING_PRICE.search(words):
+        return {IGNORED: (0, MappingReason.NOT_FOR_BUYERS)}
+    scores = _score_values(cells, row_count)
+    if name_scores:
+        scores.pop("price", None)
+    if not _PLACEHOLDER_NAME.fullmatch(words):  # any named number could be a count, so its values prove nothing
+        scores.pop("quantity", None)
+        if is_numeric and not {"sku"} & name_scores.keys():
+            scores.pop("sku", None)
+    for field, score in name_scores.items():
+        if not _values_fit_field(field, cells):
+            continue
+        reason = MappingReason.NAME if field == exact else MappingReason.PART_OF_NAME
+        if field not in _PREFERRED_NAMES:
             scores[field] = score + scores.get(field, (0, reason))[0], reason
+        elif field == exact or _may_hold(field, words):
+            scores[field] = _rank_name(field, name, is_exact=field == exact), reason
+        else:
+            scores = {IGNORED: (_NAMED_SCORE, MappingReason.NOT_FOR_BUYERS)} | scores
     return scores
+
+
+def _score_name(words: str) -> dict[str, int]:
+    """Score the fields that the words of a column name suggest."""
+    tokens = [*words.split(), words.replace(" ", "")]
+    scores: dict[str, int] = {}
+    for token in tokens:
+        field = _FIELD_BY_KEYWORD.get(token) or ("price" if token.endswith("preis") else "")
+        field = field or ("quantity" if token.endswith("bestand") else "")
+        if field:
+            scores[field] = max(scores.get(field, 0), 50 if token in _WEAK_KEYWORDS else _NAMED_SCORE)
+    if not _TITLE_OR_DESCRIPTION_WORDS.isdisjoint(tokens):
+        scores |= dict.fromkeys(("title", "text"), _NAMED_SCORE)
+    if not {"price", "sale_price"}.isdisjoint(scores):
+        is_price_name = re.search(r"price|preis|prix|vk|pv|retail|tarif", words) is not None
+        for field in ("tax_percent", "unit", "pack", "quantity", "published") if is_price_name else ():
+            scores.pop(field, None)  # "Price incl. VAT", "Unit price"
+        if "sale_price" in scores or (not is_price_name and len(scores) > 1) or "discount_percent" in scores:
+            scores.pop("price", None)  # "Special price", "VAT rate"
+    if "variant_name" in scores and set(scores) - {"title", "variant_name"}:
+        del scores["variant_name"]  # "Variant SKU"
+    elif "variant_name" in scores:
+        scores = {"variant_name": 100}
+    return scores
+
+
+def _may_hold(field: str, words: str) -> bool:
+    """Return whether a column's name allows it to be the selling price or the stock."""
+    return not NOT_SELLING_PRICE.search(words) and not (NOT_STOCK if field == "quantity" else _NOT_MONEY).search(words)
+
+
+def _rank_name(field: str, name: str, *, is_exact: bool) -> int:
+    """Score a price or stock column by its name alone, so that equally good names tie."""
+    if field == "price" and describe_price_column(name).measure:
+        return _NAMED_SCORE  # beside another price, it is the reference price per kilogram
+    is_preferred = _PREFERRED_NAMES[field].search(normalize_name(name)) or (is_exact and field == "price")
+    return 150 if is_preferred else 120
 
 
 def _score_values(cells: list[str], row_count: int) -> dict[str, tuple[int, MappingReason]]:
@@ -253,8 +354,14 @@ def _score_values(cells: list[str], row_count: int) -> dict[str, tuple[int, Mapp
 
 def _values_fit_field(field: str, cells: list[str]) -> bool:
     """Return whether the values are plausible for `field`; for example, prices must be numeric."""
-    if field in ("price", "quantity", "tax_percent", "weight_g"):
+    if field in ("price", "sale_price", "quantity", "tax_percent", "weight_g", "base_quantity", "deposit"):
         return _matching_fraction(cells, _is_number) > 0.5 or not cells
+    if field == "discount_percent":  # without a percent sign, it could be an amount
+        return _matching_fraction(cells, lambda cell: "%" in cell) > 0.5
+    if field in ("published", "archived", "available"):
+        return all(map(_is_yes_or_no, cells))
+    if field in ("sku", "title"):
+        return bool(cells)
     if field == "location":
         return _matching_fraction(cells, _is_number) < 0.5
     if field == "gtin":
@@ -268,13 +375,15 @@ def _matching_fraction(cells: list[str], predicate: Callable[[str], bool]) -> fl
 
 def _is_number(cell: str) -> bool:
     try:
-        parse_number(re.sub(r"[^\d.,' -]", "", cell), decimal=".,")
+        parse_number(re.sub(r"[^\d.,' -]", "", cell.lstrip("-")).removesuffix(",-"), decimal=".,")
     except ParseError:
         return False
     return sum(map(str.isalpha, cell)) <= 3  # allows a currency code such as "EUR"
 
 
-def _tokenize_header(name: str) -> list[str]:
-    """Split a header into words plus their concatenation: "Code-barres" gives code, barres, codebarres."""
-    words = re.findall(r"[a-z0-9]+", units.normalize_word(name).replace("ß", "ss"))
-    return list(dict.fromkeys([*words, "".join(words)]))
+def _is_yes_or_no(cell: str) -> bool:
+    try:
+        parse_bool(cell)
+    except ParseError:
+        return False
+    return True

@@ -13,11 +13,13 @@ from coopnode.inventory.importers.csv_reader import count_lines, open_csv
 from coopnode.inventory.importers.formats.ndjson import NdjsonSource
 from coopnode.inventory.importers.html_tables import open_html_table
 from coopnode.inventory.importers.json_reader import JsonSource, open_json
+from coopnode.inventory.importers.record_files import RecordSource, open_records
 from coopnode.inventory.importers.spreadsheets import open_sheet
 from coopnode.inventory.importers.tables import HeaderPredicate, TableSource, UnreadableFileError
+from coopnode.inventory.importers.unsupported_formats import reject_unsupported_document
 from coopnode.inventory.importers.xml_reader import XmlSource, open_xml
 
-ImportSource = TableSource | XmlSource | JsonSource | NdjsonSource | ArchiveSource
+ImportSource = TableSource | XmlSource | JsonSource | NdjsonSource | ArchiveSource | RecordSource
 """An opened import file. Each has a `path`, and `names` (columns, elements or keys) that identify its format."""
 
 _HEAD_BYTES = 65_536
@@ -57,13 +59,15 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
             return _open_archive(path, head, is_known_header, allow_archive=allow_archive)
         if head.startswith(_SPREADSHEET_MAGIC):
             return open_sheet(path, is_known_header)
+        if not start.startswith(b'{"sku"'):
+            reject_unsupported_document(path, start)
         if start.startswith(b"<"):
             return open_html_table(path, head, is_known_header) or open_xml(path)
         if start.startswith(b'{"sku"'):
             return NdjsonSource(path)
         if start.startswith((b"{", b"[")):
             return open_json(path)
-        return open_csv(path, head, is_known_header)
+        return open_records(path, head) or open_csv(path, head, is_known_header)
     except FileNotFoundError as error:
         raise UnreadableFileError("File {path} does not exist. Check the path.", path=path) from error
     except OSError as error:

@@ -153,6 +153,26 @@ class UnreadColumn:
     """
 
 
+@dataclass(frozen=True, slots=True)
+class ReadContext:
+    """What a reader knows about the seller, and what it reports about the file as a whole."""
+
+    currency: str
+    """Applies to prices without a currency."""
+    country: str = ""
+    """ISO 3166-1 code, if known."""
+    unread: dict[str, UnreadColumn] = field(default_factory=dict)
+    doubts: dict[str, Message] = field(default_factory=dict)
+
+    def report_unread(self, name: str, *, is_harmless: bool = False) -> None:
+        """Report a column or element that the reader does not use."""
+        self.unread.setdefault(name, UnreadColumn(name, is_harmless))
+
+    def report_doubt(self, topic: str, doubt: Message) -> None:
+        """Report why prices may be wrong, so that the import asks first. Only a topic's first doubt is kept."""
+        self.doubts.setdefault(topic, doubt)
+
+
 RowResult: TypeAlias = ImportedListing | BadRow | SkippedRow
 
 
@@ -170,10 +190,8 @@ class ImportFormat:
     """The source class or classes that `read` accepts."""
     matches: Callable[[frozenset[str]], bool]
     """Returns whether a file with these names (lowercase columns, elements or keys) has this format."""
-    read: Callable[[Any, str], Iterator[RowResult]]
-    """Yields the source's listings. The second argument is the default currency."""
-    find_unread: Callable[[Any], Iterable[UnreadColumn]] = lambda _source: ()
-    """Returns the source's columns or elements that `read` does not use. Called after the last row has been read."""
+    read: Callable[[Any, ReadContext], Iterator[RowResult]]
+    """Yields the source's listings."""
 
 
 class SourceRow(Protocol):

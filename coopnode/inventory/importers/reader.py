@@ -14,20 +14,29 @@ from pathlib import Path
 
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.archives import ArchiveSource
-from coopnode.inventory.importers.column_mapping import MappingLookup, apply_mapping, suggest_mapping
+from coopnode.inventory.importers.column_mapping import MappingLookup, MappingReason, suggest_mapping
 from coopnode.inventory.importers.file_type import ImportSource, estimate_row_count, open_source
 from coopnode.inventory.importers.formats import (
     bmecat,
+    bnn,
     cii,
+    datanorm,
     dfc,
+    etsy,
+    foodcoopshop,
+    foodsoft,
     google_merchant,
+    magento,
     native_csv,
     ndjson,
+    odoo,
     open_food_network,
     prestashop,
+    pricat,
     shopify,
-    shopify_inventory,
+    square,
     ubl,
+    wix,
     woocommerce,
 )
 from coopnode.inventory.importers.models import (
@@ -35,6 +44,7 @@ from coopnode.inventory.importers.models import (
     ImportedListing,
     ImportedStockLevel,
     ImportFormat,
+    ReadContext,
     RowResult,
     SkippedRow,
     UnreadColumn,
@@ -42,6 +52,7 @@ from coopnode.inventory.importers.models import (
 )
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
+from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
 
 __all__ = [
     "FORMATS",
@@ -62,16 +73,22 @@ __all__ = [
     "read_listings",
 ]
 
+_TABLE_FORMATS = (
+    *(shopify.PRODUCTS, shopify.INVENTORY, shopify.AVAILABLE_BY_LOCATION, woocommerce.FORMAT, prestashop.FORMAT),
+    *(square.FORMAT, etsy.FORMAT, wix.FORMAT, magento.FORMAT, odoo.FORMAT),
+    *(open_food_network.FORMAT, foodsoft.FORMAT, foodcoopshop.FORMAT),
+)
 # Most specific format first: many headers contain "sku" and "title".
 FORMATS: dict[str, ImportFormat] = {
     import_format.name: import_format
     for import_format in (
-        *(shopify.FORMAT, shopify_inventory.FORMAT, woocommerce.FORMAT, prestashop.FORMAT, open_food_network.FORMAT),
-        prestashop.VARIANTS_FORMAT,
-        *(google_merchant.FORMAT, bmecat.FORMAT, ubl.FORMAT, cii.FORMAT, dfc.FORMAT, ndjson.FORMAT),
-        *(native_csv.FORMAT, native_csv.STOCK_ONLY_FORMAT),
+        *(table_format.to_import_format() for table_format in _TABLE_FORMATS),
+        *(prestashop.VARIANTS_FORMAT, google_merchant.FORMAT, dfc.FORMAT, ndjson.FORMAT),
+        *(bmecat.FORMAT, ubl.FORMAT, cii.FORMAT, datanorm.FORMAT, bnn.FORMAT, pricat.FORMAT),
+        *(native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT),
     )
 }
+_NATIVE_FORMATS = (native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,28 +100,34 @@ class ImportFile:
     rows: Iterator[RowResult]
     find_unread: Callable[[], Iterable[UnreadColumn]]
     """Call it after the last row."""
+    find_doubts: Callable[[], Iterable[Message]]
+    """Returns the reader's reasons to ask before importing. Call it after the last row."""
 
 
 def open_import_file(
-    path: Path, *, format_name: str = "auto", currency: str = "EUR", lookup_mapping: MappingLookup = lambda _: None
+    path: Path,
+    *,
+    format_name: str = "auto",
+    currency: str = "EUR",
+    country: str = "",
+    lookup_mapping: MappingLookup = lambda _: None,
 ) -> ImportFile:
     """Open the file at `path` for streaming. Raises UnreadableFileError.
 
-    `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one. A
-    saved column mapping takes precedence over format detection.
+    `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one, and
+    the seller's `country` decides between US and imperial measures. A saved column mapping takes
+    precedence over format detection.
     """
     # An empty file cannot be detected, but is a valid empty catalog if NDJSON is requested explicitly.
     source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else _open_file(path, lookup_mapping)
     mapping = lookup_mapping(source.names) if format_name == "auto" and isinstance(source, TableSource) else None
+    context = ReadContext(currency, country)
     if mapping is not None and isinstance(source, TableSource):
-        table = apply_mapping(source, mapping)
-        read = native_csv.read_stock_updates if native_csv.is_stock_only(table.names) else native_csv.read_listings
-        names = zip(source.header, source.columns, strict=True)
-        unread = [UnreadColumn(name) for name, column in names if not mapping.get(column)]
-        return ImportFile(native_csv.FORMAT.name, source, read(table, currency), lambda: unread)
-    import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
-    rows = import_format.read(source, currency)
-    return ImportFile(import_format.name, source, rows, lambda: import_format.find_unread(source))
+        name, rows = native_csv.FORMAT.name, native_csv.read_mapped(source, mapping, context)
+    else:
+        import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
+        name, rows = import_format.name, import_format.read(source, context)
+    return ImportFile(name, source, rows, context.unread.values, context.doubts.values)
 
 
 def read_listings(
@@ -146,9 +169,7 @@ def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> Ta
 def has_vendor_format(table: TableSource) -> bool:
     """Return whether the table matches a known vendor export and so needs no column mapping."""
     return any(
-        import_format.matches(table.names)
-        for import_format in _table_formats()
-        if import_format not in (native_csv.FORMAT, native_csv.STOCK_ONLY_FORMAT)
+        import_format.matches(table.names) for import_format in _table_formats() if import_format not in _NATIVE_FORMATS
     )
 
 
@@ -167,10 +188,13 @@ def _table_formats() -> Iterator[ImportFormat]:
 
 
 def _detect_format(source: ImportSource) -> ImportFormat:
+    if isinstance(source, TableSource):
+        prestashop.reject_variants_only(source)
     for import_format in FORMATS.values():
         if isinstance(source, import_format.source_type) and import_format.matches(source.names):
-            if import_format is native_csv.FORMAT:
-                _check_unmapped_price(source)
+            if import_format in _NATIVE_FORMATS and isinstance(source, TableSource):
+                reject_unsupported_table(source.path, source.names)
+                _check_unmapped_columns(source)
             return import_format
     if isinstance(source, ArchiveSource):
         names = ", ".join(table.path.name for table in source.tables)
@@ -189,7 +213,7 @@ def _detect_format(source: ImportSource) -> ImportFormat:
             name=source.path.name,
             supported=supported,
         )
-    prestashop.reject_variants_only(source)
+    reject_unsupported_table(source.path, source.names)
     raise UnknownColumnsError(
         "{name} has no recognized header row. Its first row is: {columns}. Map the columns (--map), or name "
         "them {required_fields}, price, quantity.",
@@ -199,18 +223,29 @@ def _detect_format(source: ImportSource) -> ImportFormat:
     )
 
 
-def _check_unmapped_price(source: ImportSource) -> None:
-    """Reject a table with an unmapped column that looks like prices, instead of importing it without them."""
-    if isinstance(source, TableSource) and not any(
-        native_csv.field_for_column(column) == "price" for column in source.columns
-    ):
-        for suggestion in suggest_mapping(source):
-            if suggestion.field == "price":
-                raise UnknownColumnsError(
-                    "Column '{column}' in {name} may be the price. Rename it to 'price' or map the columns (--map).",
-                    column=suggestion.name[:40],
-                    name=source.path.name,
-                )
+def _check_unmapped_columns(table: TableSource) -> None:
+    """Reject a table with an unread column that looks like prices or names, instead of importing it without them."""
+    read_fields = set(map(native_csv.field_for_column, table.columns))
+    if {"price", "title"} <= read_fields:
+        return
+    for suggestion in suggest_mapping(table):
+        if native_csv.field_for_column(suggestion.name.casefold()):
+            continue
+        if suggestion.field.rstrip("?") == "price" and "price" not in read_fields:
+            raise UnknownColumnsError(
+                "Column '{column}' in {name} may be the price. Rename it to 'price' or map the columns (--map).",
+                column=suggestion.name[:40],
+                name=table.path.name,
+            )
+        if (suggestion.field, suggestion.reason) == (
+            "title",
+            MappingReason.PART_OF_NAME,
+        ) and "title" not in read_fields:
+            raise UnknownColumnsError(
+                "Column '{column}' in {name} may be the product name. Rename it to 'name' or map the columns (--map).",
+                column=suggestion.name[:40],
+                name=table.path.name,
+            )
 
 
 def _require_format(format_name: str, source: ImportSource) -> ImportFormat:

@@ -15,7 +15,14 @@ from typing import Any
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import unescape_formula
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow, WithdrawnRow
+from coopnode.inventory.importers.models import (
+    BadRow,
+    DatedPrice,
+    ImportedListing,
+    ImportedStockLevel,
+    SkippedRow,
+    WithdrawnRow,
+)
 from coopnode.protocol.validation import is_control
 
 MAX_HEADER_ROW = 30
@@ -48,9 +55,18 @@ class TableRow:
         """Return the row's line number in the file if multi-line cells make it differ from the row number."""
         return None if self.line == self.number else self.line
 
-    def to_listing(self, sku: str, listing: dict[str, Any], stock: tuple[ImportedStockLevel, ...]) -> ImportedListing:
+    def to_listing(
+        self,
+        sku: str,
+        listing: dict[str, Any],
+        stock: tuple[ImportedStockLevel, ...],
+        dated_prices: tuple[DatedPrice, ...] | None = None,
+        complete_fields: frozenset[str] = frozenset(),
+    ) -> ImportedListing:
         """Return an `ImportedListing` that records this row as its position in the file."""
-        return ImportedListing(sku, listing, stock, self.number, self.line_if_different())
+        return ImportedListing(
+            sku, listing, stock, self.number, self.line_if_different(), dated_prices, complete_fields
+        )
 
     def to_bad_row(self, cause: Message) -> BadRow:
         """Return a `BadRow` that reports this row as invalid."""
@@ -129,12 +145,20 @@ class TableSource(ABC):
                 yield self._build_row(row.number, row.line, row.last_line, row.cells)
 
     def _build_row(self, number: int, line: int, last_line: int, cells: list[str]) -> TableRow | BadRow:
-        cause = self._validate_cells(cells, last_line - line)
-        if cause:
-            return BadRow(number, cause, line_if_different(number, line))
+        columns = self.columns
+        if len(cells) == 1 and line == last_line and len(columns) > 2 and not set(cells[0]) & set(",;\t|"):
+            cells = cells + [""] * (len(columns) - 1)  # a heading
+        text = "".join(cells)
+        if len(cells) != len(columns) or "\ufffd" in text or "\0" in text:
+            cause = self._validate_cells(cells, last_line - line)
+            if cause:
+                return BadRow(number, cause, line_if_different(number, line))
+            cells = cells[: len(columns)]
         # Reversed, so that the first of two columns with the same name wins.
-        pairs = zip(reversed(self.columns), reversed(cells[: len(self.columns)]), strict=True)
-        return TableRow(number, line, {column: unescape_formula(cell.strip()) for column, cell in pairs})
+        values = map(str.strip, reversed(cells))
+        if "'" in text or '="' in text:
+            values = map(unescape_formula, values)
+        return TableRow(number, line, dict(zip(reversed(columns), values, strict=True)))
 
     def _validate_cells(self, cells: list[str], line_breaks: int) -> Message | None:
         expected, actual = len(self.columns), len(cells)
@@ -179,7 +203,7 @@ def _build_header(number: int, cells: list[str]) -> TableHeader:
     trimmed = list(cells)
     while trimmed and not trimmed[-1].strip():
         trimmed.pop()
-    names = tuple(" ".join(cell.lstrip("\ufeff").split()) for cell in trimmed)
+    names = tuple(" ".join(cell.replace("\ufeff", "").split()) for cell in trimmed)
     return TableHeader(number, names, tuple(name.casefold() for name in names))
 
 

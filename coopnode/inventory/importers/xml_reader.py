@@ -18,7 +18,14 @@ from xml.etree.ElementTree import Element
 from xml.parsers import expat
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow, WithdrawnRow
+from coopnode.inventory.importers.models import (
+    BadRow,
+    DatedPrice,
+    ImportedListing,
+    ImportedStockLevel,
+    SkippedRow,
+    WithdrawnRow,
+)
 from coopnode.inventory.importers.tables import UnreadableFileError
 
 MAX_DEPTH = 100
@@ -40,9 +47,16 @@ class XmlRecord:
     line: int
     element: Element
 
-    def to_listing(self, sku: str, listing: dict[str, Any], stock: tuple[ImportedStockLevel, ...]) -> ImportedListing:
+    def to_listing(
+        self,
+        sku: str,
+        listing: dict[str, Any],
+        stock: tuple[ImportedStockLevel, ...],
+        dated_prices: tuple[DatedPrice, ...] | None = None,
+        complete_fields: frozenset[str] = frozenset(),
+    ) -> ImportedListing:
         """Return an `ImportedListing` that records this element as its position in the file."""
-        return ImportedListing(sku, listing, stock, self.number, self.line)
+        return ImportedListing(sku, listing, stock, self.number, self.line, dated_prices, complete_fields)
 
     def to_skipped_row(self, cause: Message) -> SkippedRow:
         """Return a `SkippedRow` that reports this element as deliberately not imported."""

@@ -1,15 +1,16 @@
 """Importer for BMEcat 1.2 and 2005, the wholesale catalog format used in German-speaking countries.
 
 Categories ("groups") precede the products and their assignments follow them, so the file is read twice; the first pass
-keeps only a compact index. Prices are never rounded: if the price per 100 pieces gives no exact price per piece, the
-product is sold in packs of several pieces.
+keeps only a compact index. A price of 0 means "on request", and a recommended retail price is never published.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from datetime import date
 from decimal import Decimal
+from itertools import chain
 from typing import Any
 from xml.etree.ElementTree import Element
 
@@ -18,22 +19,34 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, ImportFormat, RowResult, parse_rows
-from coopnode.inventory.importers.price_tiers import build_pricing
+from coopnode.inventory.importers.models import (
+    PRICE_FIELDS,
+    BadRow,
+    DatedPrice,
+    ImportFormat,
+    ReadContext,
+    RowResult,
+    parse_rows,
+)
+from coopnode.inventory.importers.price_tiers import (
+    PricePeriod,
+    build_order_limits,
+    build_pricing,
+    describe_unread_terms,
+    split_periods,
+)
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 
 REQUIRED_FIELDS = ("BMECAT", "ARTICLE or PRODUCT", "SUPPLIER_AID or SUPPLIER_PID", "DESCRIPTION_SHORT")
-_PRICE_TYPES = ("gros_list", "net_list", "net_customer", "net_customer_exp", "nrp")
-"""BMEcat price types in order of preference: list prices before customer-specific prices."""
 _TAX_INCLUDED = {"gros_list": True, "net_list": False, "net_customer": False, "net_customer_exp": False}
+"""The types of selling prices in order of preference: list prices before customer-specific prices."""
 _LANGUAGES = (
     "deu de ger de eng en fra fr fre fr ita it spa es nld nl dut nl por pt pol pl ces cs cze cs dan da swe sv "
     "nor no fin fi hun hu slk sk slv sl hrv hr ron ro tur tr"
 )
 _LANGUAGE_CODES = dict(zip(_LANGUAGES.split()[::2], _LANGUAGES.split()[1::2], strict=True))
-_UNIT_ALIASES = {"PCE": "C62", "PK": "XPK", "BOX": "XBX", "CT": "XCT", "RO": "XRO"}
-"""Common non-standard spellings of UN/ECE Recommendation 20 unit codes."""
+_ORDER_FIELDS = frozenset({"pack_milli", "min_quantity", "quantity_step"})
 _UNIT_SYMBOLS = {"VLT": "V", "WTT": "W", "AMP": "A", "MMT": "mm", "CMT": "cm", "MTR": "m", "KGM": "kg", "GRM": "g"}
 _UNIT_SYMBOLS |= {"LTR": "l", "MLT": "ml", "MTK": "m²", "HTZ": "Hz", "CEL": "°C", "C62": "", "PCE": ""}
 
@@ -65,10 +78,11 @@ class _CatalogHeader:
         return [name for name in names if name]
 
 
-def read_listings(source: XmlSource, currency: str) -> Iterator[RowResult]:
-    """Yield the listings. Prices default to the catalog's currency, then to `currency`."""
-    catalog = _read_catalog_header(source, currency)
-    yield from parse_rows(source.iter_records("ARTICLE", "PRODUCT"), lambda record: _parse_listing(record, catalog))
+def read_listings(source: XmlSource, context: ReadContext) -> Iterator[RowResult]:
+    """Yield the listings. Prices default to the catalog's currency, then to the seller's."""
+    catalog = _read_catalog_header(source, context.currency)
+    records = source.iter_records("ARTICLE", "PRODUCT")
+    yield from parse_rows(records, lambda record: _parse_listing(record, catalog, context))
 
 
 def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
@@ -110,21 +124,28 @@ def _assign_group(catalog: _CatalogHeader, sku: str, group: str) -> None:
     catalog.group_index.add(sku, len(catalog.group_ids) - 1)
 
 
-def _parse_listing(record: XmlRecord, catalog: _CatalogHeader) -> RowResult:
+def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: ReadContext) -> RowResult:
     element = record.element
-    if element.get("mode") == "delete":
-        return record.to_skipped_row(Message("marked as deleted in the catalog"))
     tag_prefix = element.tag  # ARTICLE in 1.2, PRODUCT in 2005
     sku = find_text(element, "SUPPLIER_AID") or find_text(element, "SUPPLIER_PID")
     if not sku:
         raise ParseError("has no SKU")
+    if element.get("mode") == "delete":
+        return record.to_withdrawn_row(sku, Message("marked as deleted in the catalog"))
+    pricing, dated_prices = _parse_pricing(element, catalog.currency, context)
+    complete_fields = frozenset[str]()
+    if element.find(f"{tag_prefix}_PRICE_DETAILS") is not None and ("price_minor" in pricing or not dated_prices):
+        has_order_details = element.find(f"{tag_prefix}_ORDER_DETAILS") is not None
+        complete_fields = PRICE_FIELDS | _ORDER_FIELDS if has_order_details else PRICE_FIELDS - {"base_quantity"}
     details = element.find(f"{tag_prefix}_DETAILS")
+    if details is None and element.get("mode") != "new" and dated_prices is not None:  # T_UPDATE_PRICES
+        return record.to_listing(sku, pricing, (), dated_prices, complete_fields)
     details = Element("none") if details is None else details
     group = catalog.group_index.get(sku)
     images, links = _parse_media_urls(element, catalog.image_root)
     listing = {
         "title": fields.parse_title(html_to_text(find_text(details, "DESCRIPTION_SHORT"))),
-        **_parse_pricing(element, tag_prefix, catalog.currency),
+        **pricing,
         **fields.drop_empty(
             {
                 "text": html_to_text(find_text(details, "DESCRIPTION_LONG")),
@@ -140,7 +161,7 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader) -> RowResult:
     }
     _apply_classification(element, tag_prefix, listing, catalog)
     fields.apply_barcode(find_text(details, "EAN") or find_text(details, "INTERNATIONAL_PID"), listing)
-    return record.to_listing(sku, listing, ())
+    return record.to_listing(sku, listing, (), dated_prices, complete_fields)
 
 
 def _apply_classification(element: Element, tag_prefix: str, listing: dict[str, Any], catalog: _CatalogHeader) -> None:
@@ -184,56 +205,78 @@ def _parse_media_urls(element: Element, root: str) -> tuple[list[str], list[str]
 # Units and prices
 
 
-def _parse_pricing(element: Element, tag_prefix: str, currency: str) -> dict[str, Any]:
-    """Return a listing's price and pack size fields, based on the unit in which the supplier takes orders."""
-    order = element.find(f"{tag_prefix}_ORDER_DETAILS")
+def _parse_pricing(
+    element: Element, currency: str, context: ReadContext
+) -> tuple[dict[str, Any], tuple[DatedPrice, ...] | None]:
+    """Return a listing's price, tax and unit fields and its dated prices. The unit of sale is the order unit."""
+    order = element.find(f"{element.tag}_ORDER_DETAILS")
+    blocks = element.findall(f"{element.tag}_PRICE_DETAILS")
+    prices = [_select_prices(block.findall(f"{element.tag}_PRICE"), currency, context) for block in blocks]
+    periods = [
+        PricePeriod(_build_pricing(selected, order, currency), *(_find_date(block, end) for end in ("start", "end")))
+        for block, selected in zip(blocks, prices, strict=True)
+    ]
+    if order is None and any("base_quantity" in period.pricing for period in periods):
+        raise ParseError("the price has more decimals than its currency: import the full catalog instead")
+    pricing, dated_prices = split_periods(periods, base_quantity=None if order is None else 1)
+    pricing |= build_order_limits(
+        pricing, _parse_factor(order, "QUANTITY_MIN"), _parse_factor(order, "QUANTITY_INTERVAL")
+    )
     unit, content = find_text(order, "ORDER_UNIT"), find_text(order, "CONTENT_UNIT")
-    prices = _select_prices(element, tag_prefix)
-    price_type = prices[0].get("price_type", "") if prices else ""
-    price_currency = next(
-        (code.upper() for code in (find_text(price, "PRICE_CURRENCY") for price in prices) if code), currency
-    )
-    pricing = build_pricing(
-        (
-            (
-                _parse_factor(price, "LOWER_BOUND"),
-                _parse_factor(price, "PRICE_AMOUNT") * _parse_factor(price, "PRICE_FACTOR"),
-            )
-            for price in prices
-            if find_text(price, "PRICE_AMOUNT")
-            and (find_text(price, "PRICE_CURRENCY").upper() or price_currency) == price_currency
-        ),
-        price_currency,
-        basis_quantity=_parse_factor(order, "PRICE_QUANTITY"),
-        content_quantity=_parse_factor(order, "NO_CU_PER_OU") if content else Decimal(1),
-        min_quantity=_parse_factor(order, "QUANTITY_MIN"),
-    )
     if unit or content:
-        pricing["unit"] = fields.parse_unit_code(_UNIT_ALIASES.get(content or unit, content or unit))
-    rate = next(
-        (
-            rate
-            for price in prices
-            for rate in (*find_all_texts(price, "TAX"), *find_all_texts(price, ".//TAX_DETAILS/TAX"))
-        ),
-        "",
+        pricing["unit"] = fields.parse_document_unit(content or unit)
+    if content and _parse_factor(order, "NO_CU_PER_OU") != 1:
+        pricing["pack_milli"] = round(_parse_factor(order, "NO_CU_PER_OU") * 1_000)
+    for price in chain.from_iterable(prices):
+        if rate := find_text(price, ".//TAX"):
+            share = parse_number(rate, decimal=".")  # 0.19, though some programs write 19
+            pricing.setdefault("tax_bp", fields.parse_tax_bp(f"{share * 100 if share < 1 else share:f}"))
+    for path in ("PRICE_FORMULA", "PRICE_BASE", "ALLOW_OR_CHARGES_FIX"):
+        if element.find(f".//{path}") is not None:
+            context.report_doubt(path, describe_unread_terms(path))
+    return pricing, dated_prices if blocks else None
+
+
+def _select_prices(prices: list[Element], currency: str, context: ReadContext) -> list[Element]:
+    """Return the tiers of one price, preferring the seller's country and currency, and then by price type."""
+    for price in prices:
+        if price.get("price_type", "") not in _TAX_INCLUDED:
+            context.report_unread(f"{price.tag} {price.get('price_type', '')}"[:60], is_harmless=True)
+    prices = [price for price in prices if price.get("price_type") in _TAX_INCLUDED and _parse_amount(price)]
+
+    def rank(price: Element) -> tuple[bool, bool, int, str, list[str]]:
+        territories, code = find_all_texts(price, "TERRITORY"), find_text(price, "PRICE_CURRENCY").upper() or currency
+        is_foreign = bool(territories and context.country) and context.country not in territories
+        return (
+            is_foreign,
+            code != context.currency,
+            list(_TAX_INCLUDED).index(price.attrib["price_type"]),
+            code,
+            territories,
+        )
+
+    best = min(prices, key=lambda price: rank(price)[:3], default=None)
+    return [price for price in prices if best is not None and rank(price) == rank(best)]
+
+
+def _build_pricing(prices: list[Element], order: Element | None, currency: str) -> dict[str, Any]:
+    if not prices:
+        return {}
+    return build_pricing(
+        ((_parse_factor(price, "LOWER_BOUND"), _parse_amount(price)) for price in prices),
+        find_text(prices[0], "PRICE_CURRENCY").upper() or currency,
+        base_quantity=_parse_factor(order, "PRICE_QUANTITY"),
+        tax_included=_TAX_INCLUDED[prices[0].attrib["price_type"]],
     )
-    if rate:
-        pricing["tax_bp"] = fields.parse_tax_bp(f"{parse_number(rate, decimal='.') * 100:f}")
-    if price_type in _TAX_INCLUDED:
-        pricing["tax_included"] = _TAX_INCLUDED[price_type]
-    return pricing
 
 
-def _select_prices(element: Element, tag_prefix: str) -> list[Element]:
-    """Return a product's price elements for its first validity period, keeping only the most preferred price type."""
-    details = element.find(f"{tag_prefix}_PRICE_DETAILS")
-    prices = [] if details is None else details.findall(f"{tag_prefix}_PRICE")
-    for price_type in _PRICE_TYPES:
-        matching = [price for price in prices if price.get("price_type") == price_type]
-        if matching:
-            return matching
-    return prices
+def _parse_amount(price: Element) -> Decimal:
+    return parse_number(find_text(price, "PRICE_AMOUNT") or "0", decimal=".") * _parse_factor(price, "PRICE_FACTOR")
+
+
+def _find_date(block: Element, end: str) -> date | None:
+    text = find_text(block, f"DATETIME[@type='valid_{end}_date']/DATE") or find_text(block, f"VALID_{end.upper()}_DATE")
+    return fields.parse_date(text)
 
 
 def _parse_factor(element: Element | None, name: str) -> Decimal:

@@ -1,7 +1,7 @@
 """Importer for Data Food Consortium (DFC) JSON-LD, used by food hubs and Open Food Network.
 
 One listing corresponds to three nodes linked by `@id`: a SuppliedProduct (description), a CatalogItem (stock) and an
-Offer (price). Remote contexts and links are never fetched.
+Offer (price). Remote contexts and links are never fetched. Prices are those that buyers see in the shop.
 """
 
 from __future__ import annotations
@@ -14,11 +14,20 @@ from typing import Any
 from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.money import parse_price, parse_quantity
+from coopnode.common.money import parse_number, parse_quantity
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.json_reader import JsonSource
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, ImportFormat, RowResult
+from coopnode.inventory.importers.models import (
+    PRICE_FIELDS,
+    BadRow,
+    ImportedListing,
+    ImportedStockLevel,
+    ImportFormat,
+    ReadContext,
+    RowResult,
+)
+from coopnode.inventory.importers.price_tiers import build_pricing, prices_include_tax
 
 REQUIRED_FIELDS = ("@context", "@graph", "dfc-b:SuppliedProduct")
 _NAMESPACES = (
@@ -44,12 +53,12 @@ def matches_format(names: frozenset[str]) -> bool:
     return "@context" in names or "@graph" in names
 
 
-def read_listings(source: JsonSource, currency: str) -> Iterator[RowResult]:
-    """Yield a listing for each `SuppliedProduct` in the file. Prices without a currency are in `currency`."""
+def read_listings(source: JsonSource, context: ReadContext) -> Iterator[RowResult]:
+    """Yield a listing for each `SuppliedProduct` in the file."""
     graph = _Graph(source.content)
     for number, product in enumerate(graph.nodes_of_type("SuppliedProduct"), 1):
         try:
-            yield _parse_listing(number, product, graph, currency)
+            yield _parse_listing(number, product, graph, context.currency)
         except ParseError as error:
             yield BadRow(number, error.message)
 
@@ -133,20 +142,25 @@ def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str
             }
         ),
     }
-    stock = next((limitation for entry in (item, offer) if (limitation := _as_text(entry.get("stockLimitation")))), "")
-    stocks = (
-        (ImportedStockLevel(quantity_milli=parse_quantity(stock, decimal=".")),)
-        if stock
-        else (ImportedStockLevel(available=True),)
-    )
-    return ImportedListing(sku, listing, stocks if item or offer else (), number)
+    if url := fields.filter_urls([_as_text(product.get("URL")) or _get_id(product.get("URL"))]):
+        listing["url"] = url[0]
+    complete_fields = PRICE_FIELDS if "price_minor" in listing else frozenset[str]()
+    stock = (_parse_stock(item, offer),) if item or offer else ()
+    return ImportedListing(sku, listing, stock, number, complete_fields=complete_fields)
+
+
+def _parse_stock(item: GraphNode, offer: GraphNode) -> ImportedStockLevel:
+    """Return the lower of the item's and the offer's stock limit. A negative or missing limit means unlimited."""
+    texts = (_as_text(node.get("stockLimitation")) for node in (item, offer))
+    limits = [parse_quantity(text, decimal=".") for text in texts if text and not text.startswith("-")]
+    return ImportedStockLevel(quantity_milli=min(limits)) if limits else ImportedStockLevel(available=True)
 
 
 def _parse_unit(product: GraphNode, graph: _Graph) -> dict[str, Any]:
     """Parse the unit and pack size. Older files put them directly on the product."""
     quantity = next(iter(graph.resolve_links(product, "hasQuantity")), product)
     unit, size = _local_name(quantity.get("hasUnit")), _as_text(quantity.get("value") or quantity.get("quantity"))
-    named_unit = units.find_unit(unit)
+    named_unit = units.find_unit({"PoundMass": "lb", "Gallon": "US gal", "Cup": "becher"}.get(unit, unit))
     if named_unit is None:
         return {}
     milli = parse_quantity(size, decimal=".") * named_unit.multiplier if size else 0
@@ -155,16 +169,22 @@ def _parse_unit(product: GraphNode, graph: _Graph) -> dict[str, Any]:
 
 def _parse_pricing(offer: GraphNode, graph: _Graph, currency: str) -> dict[str, Any]:
     """Parse the price. Older files give it as a plain number."""
-    price = next(iter(graph.resolve_links(offer, "hasPrice")), {}) or {"value": offer.get("price")}
+    price = next(iter(graph.resolve_links(offer, "hasPrice")), {}) or {
+        "value": offer.get("price", offer.get("hasPrice"))
+    }
     amount = _as_text(price.get("value"))
     if not amount:
         return {}
     unit = _local_name(price.get("hasUnit"))
-    code = _CURRENCIES.get(unit.casefold(), unit if len(unit) == 3 and unit.isupper() else currency)
-    pricing: dict[str, Any] = {"price_minor": parse_price(amount, code, decimal="."), "currency": code}
+    code = _CURRENCIES.get(unit.casefold(), unit.upper() or currency)
+    if len(code) != 3:
+        raise ParseError("{column}: '{code}' is not a currency code such as EUR", column="hasUnit", code=unit[:40])
+    prices = [(Decimal(1), parse_number(amount, decimal="."))]
+    pricing = build_pricing(prices, code, tax_included=prices_include_tax(code))
     rate = _as_text(price.get("VATrate"))
-    # Some programs write zero for an unknown rate.
-    return pricing | ({"tax_bp": fields.parse_tax_bp(rate)} if rate.strip("0.") else {})
+    # Some programs write zero for an unknown rate, and the Shopify connector writes "1" for "taxable".
+    is_rate = rate.strip("0.") and price.get("VATrate") != "1"
+    return pricing | ({"tax_bp": fields.parse_tax_bp(rate)} if is_rate else {})
 
 
 def _parse_category(product: GraphNode) -> list[str]:

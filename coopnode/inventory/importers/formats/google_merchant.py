@@ -1,13 +1,14 @@
 """Importer for Google Merchant product feeds (RSS, Atom or tab-separated).
 
-A sale price with an effective date is ignored in favor of the regular price. Feeds usually give availability but no
-quantity.
+Prices include tax, except in the US and Canada. Feeds usually give availability but no quantity.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 from xml.etree.ElementTree import Element
 
@@ -16,7 +17,18 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price, parse_quantity
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ImportFormat, RowResult, parse_rows
+from coopnode.inventory.importers.models import (
+    PRICE_FIELDS,
+    DatedPrice,
+    ImportedListing,
+    ImportedStockLevel,
+    ImportFormat,
+    ReadContext,
+    RowResult,
+    parse_rows,
+)
+from coopnode.inventory.importers.price_tiers import PricePeriod, prices_include_tax, split_periods
+from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow, TableSource
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_text
 
@@ -33,8 +45,17 @@ _ATTRIBUTES = {
     "age_group": "Age group",
     "energy_efficiency_class": "Energy class",
 }
+_READ_FIELDS = frozenset(_ATTRIBUTES).union({
+    "id", "title", "description", "summary", "content", "link", "image_link", "additional_image_link", "brand", "mpn",
+    "gtin", "upc", "ean", "product_type", "google_product_category", "item_group_id", "shipping_weight",
+    "product_weight", "condition", "product_detail", "price", "sale_price", "sale_price_effective_date", "tax",
+    "unit_pricing_measure", "availability", "quantity", "sell_on_google_quantity",
+})  # fmt: skip
+_HARMLESS = re.compile("unit_pricing_base_measure|availability_date|custom_label_.|promotion_id|identifier_exists")
 _PRICE = re.compile(r"(?:([A-Z]{3})\s*)?([^A-Z]+?)\s*([A-Z]{3})?")
-_AVAILABLE_VALUES = frozenset({"in stock", "preorder", "backorder", "available for order", "limited availability"})
+_AVAILABLE_VALUES = frozenset(
+    {"in stock", "instock", "preorder", "backorder", "available for order", "limited availability"}
+)
 
 
 def matches_format(names: frozenset[str]) -> bool:
@@ -45,13 +66,13 @@ def matches_format(names: frozenset[str]) -> bool:
     return {"id", "title", "price"} <= normalized and not {"availability", "image_link"}.isdisjoint(normalized)
 
 
-def read_listings(source: TableSource | XmlSource, currency: str) -> Iterator[RowResult]:
-    """Yield the feed's listings. Prices default to `currency`."""
+def read_listings(source: TableSource | XmlSource, context: ReadContext) -> Iterator[RowResult]:
+    """Yield the feed's listings."""
     if isinstance(source, TableSource):
-        return parse_rows(source.iter_rows(), lambda row: _parse_listing(row, _fields_from_row(row), currency))
+        return parse_rows(source.iter_rows(), lambda row: _parse_listing(row, _fields_from_row(row), context))
     return parse_rows(
         source.iter_records("item", "entry"),
-        lambda record: _parse_listing(record, _fields_from_element(record.element), currency),
+        lambda record: _parse_listing(record, _fields_from_element(record.element), context),
     )
 
 
@@ -71,25 +92,27 @@ def _fields_from_element(element: Element) -> FeedItemFields:
     google: FeedItemFields = {}
     for child in element:
         value = find_text(child) or child.get("href", "")
-        if value and not len(child):
+        if child.tag == "g:tax":
+            google.setdefault("tax", []).append(f"::{find_text(child, 'g:rate')}:")
+        elif value and not len(child):
             is_google = child.tag.startswith("g:")
             (google if is_google else general).setdefault(child.tag.removeprefix("g:"), []).append(value)
     return general | google
 
 
-def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, currency: str) -> ImportedListing:
+def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: ReadContext) -> ImportedListing:
     def first_value(*names: str) -> str:
         return next((item[name][0] for name in names if name in item), "")
 
     sku = first_value("id")
     if not sku:
         raise ParseError("has no SKU")
+    for name in item.keys() - _READ_FIELDS:
+        context.report_unread(name[:60], is_harmless=_HARMLESS.fullmatch(name) is not None)
+    pricing, dated_prices = _parse_prices(item, context.currency)
     listing = {
         "title": fields.parse_title(html_to_text(first_value("title"))),
-        **_parse_pricing(
-            first_value("price") if first_value("sale_price_effective_date") else first_value("sale_price", "price"),
-            currency,
-        ),
+        **pricing,
         **fields.drop_empty(
             {
                 "text": html_to_text(first_value("description", "summary", "content")),
@@ -104,22 +127,36 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, currency:
             }
         ),
     }
-    content = fields.parse_measure(re.sub(r"\bct$", "pieces", first_value("unit_pricing_measure")))
-    if content is not None:
-        listing["unit"], listing["pack_milli"] = content
+    with suppress(ParseError):  # it only informs about the size, and the price is for the whole product
+        measure = first_value("unit_pricing_measure")
+        listing |= parse_size(measure, replace(context, country="US"))  # Google defines gallons and pints as US units
     fields.apply_barcode(first_value("gtin", "upc", "ean"), listing)
-    return origin.to_listing(
-        sku, listing, _parse_stock(first_value("availability"), first_value("quantity", "sell_on_google_quantity"))
-    )
+    stock = _parse_stock(first_value("availability"), first_value("quantity", "sell_on_google_quantity"))
+    return origin.to_listing(sku, listing, stock, dated_prices, PRICE_FIELDS if pricing else frozenset())
 
 
-def _parse_pricing(price: str, currency: str) -> dict[str, Any]:
+def _parse_prices(item: FeedItemFields, currency: str) -> tuple[dict[str, Any], tuple[DatedPrice, ...]]:
+    """Return the price and tax fields, and the sale if it has dates."""
+    regular, sale = (_parse_price(item.get(name, [""])[0], currency) for name in ("price", "sale_price"))
+    start, _, end = item.get("sale_price_effective_date", [""])[0].partition("/")
+    if not sale.get("price_minor"):  # feed generators write 0.00 for no sale
+        sale = {}
+    periods = [PricePeriod(sale, fields.parse_date(start.strip()), fields.parse_date(end.strip()), is_sale=True)]
+    pricing, dated_prices = split_periods([*periods, PricePeriod(regular)])
+    rates = {tax.split(":")[2] for tax in item.get("tax", ()) if tax.count(":") == 3}
+    if len(rates) == 1 and (rate := rates.pop()):
+        pricing["tax_bp"] = fields.parse_tax_bp(rate)
+    return pricing, dated_prices
+
+
+def _parse_price(price: str, currency: str) -> dict[str, Any]:
     """Parse a price such as "15.00 USD"."""
     if not price:
         return {}
     match = _PRICE.fullmatch(price)
     code = (match[1] or match[3] or currency) if match else currency
-    return {"price_minor": parse_price(price, code, decimal="."), "currency": code}
+    price_minor = parse_price(price, code, decimal=".")
+    return {"price_minor": price_minor, "currency": code, "tax_included": prices_include_tax(code)}
 
 
 def _parse_category(product_type: str, google_category: str) -> list[str]:
@@ -138,10 +175,11 @@ def _parse_attributes(item: FeedItemFields, condition: str) -> dict[str, str]:
 
 
 def _parse_stock(availability: str, quantity: str) -> tuple[ImportedStockLevel, ...]:
-    if quantity:
-        return (ImportedStockLevel(quantity_milli=parse_quantity(quantity, decimal=".")),)
     status = availability.replace("_", " ").strip().casefold()
-    return (ImportedStockLevel(available=status in _AVAILABLE_VALUES),) if status else ()
+    is_available = status in _AVAILABLE_VALUES
+    if quantity and (is_available or not status):
+        return (ImportedStockLevel(quantity_milli=parse_quantity(quantity, decimal=".")),)
+    return (ImportedStockLevel(available=is_available),) if status else ()
 
 
 FORMAT = ImportFormat(

@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
+from fractions import Fraction
 from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
 from coopnode.common.money import parse_number
+from coopnode.common.units import UNITS_BY_CODE, BaseUnit
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.xml_reader import find_all_texts, find_text
@@ -65,12 +67,44 @@ def parse_item(
 
 def parse_unit(code: str) -> dict[str, str]:
     """Convert a unit of measure code to `{"unit": ...}` for a listing, or return {} if `code` is empty."""
-    return {"unit": fields.parse_unit_code(code)} if code else {}
+    return {"unit": fields.parse_document_unit(code)} if code else {}
 
 
-def parse_tax(percent: str) -> dict[str, Any]:
-    """Return a listing's tax fields for a price that excludes `percent` tax, or {} if `percent` is empty."""
-    return {"tax_bp": fields.parse_tax_bp(percent), "tax_included": False} if percent else {}
+def parse_tax(percent: str, category: str = "") -> dict[str, Any]:
+    """Return a listing's tax fields for a rate and a UNCL 5305 category.
+
+    The zero rate of an export or a reverse charge belongs to one sale, not to the product, so it is left out.
+    """
+    if category in ("E", "O"):
+        return {"tax_category": category}
+    return {"tax_bp": fields.parse_tax_bp(percent)} if percent and category not in ("AE", "K", "G") else {}
+
+
+def convert_base_quantity(
+    quantity: Fraction, price_unit: str, order_unit: str, content_unit: str = "", content: Decimal = Decimal(1)
+) -> Fraction:
+    """Convert the quantity that a price is for to order units, each of which holds `content` of `content_unit`.
+
+    Raises ParseError if the price is for a weight or another measure that cannot be converted.
+    """
+    if not price_unit or price_unit == order_unit or not (order_unit or content_unit):
+        return quantity
+    price_code = fields.parse_document_unit(price_unit)
+    price_measure = UNITS_BY_CODE.get(price_code)
+    for unit, amount in ((order_unit, Decimal(1)), (content_unit, content)):
+        code = fields.parse_document_unit(unit) if unit else ""
+        measure = UNITS_BY_CODE.get(code)
+        if code == price_code:
+            return quantity / Fraction(amount)
+        if price_measure and measure and measure.base_unit and measure.base_unit is price_measure.base_unit:
+            return quantity * price_measure.micro / measure.micro / Fraction(amount)
+    if price_measure and price_measure.to_base_amount(1_000) == (BaseUnit.PIECE, 1_000_000):
+        return quantity  # "one" of whatever is ordered
+    raise ParseError(
+        "the price is per {price_unit}, but the product is ordered in {order_unit}",
+        price_unit=price_unit,
+        order_unit=(order_unit or content_unit)[:40],
+    )
 
 
 def parse_factor(element: Element | None, path: str) -> Decimal:

@@ -13,7 +13,14 @@ from typing import Any
 
 from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
-from coopnode.inventory.importers.models import ALL_FIELDS, BadRow, ImportedListing, ImportedStockLevel, ImportFormat
+from coopnode.inventory.importers.models import (
+    ALL_FIELDS,
+    BadRow,
+    ImportedListing,
+    ImportedStockLevel,
+    ImportFormat,
+    ReadContext,
+)
 
 REQUIRED_FIELDS = ("sku", "listing")
 MAX_LINE_CHARS = 200_000
@@ -33,7 +40,7 @@ def matches_format(names: frozenset[str]) -> bool:
     return set(REQUIRED_FIELDS) <= names
 
 
-def read_listings(source: NdjsonSource, _currency: str) -> Iterator[ImportedListing | BadRow]:
+def read_listings(source: NdjsonSource, _context: ReadContext) -> Iterator[ImportedListing | BadRow]:
     """Yield a listing for each line."""
     return _iter_rows(source.path.open(encoding="utf-8", errors="replace"))
 

@@ -1,4 +1,4 @@
-"""Importer for Open Food Network product lists and hub inventories.
+"""Open Food Network product lists and hub inventories.
 
 Rows with the same producer and name are variants of one product, distinguished by size or display name.
 """
@@ -6,86 +6,60 @@ Rows with the same producer and name are variants of one product, distinguished 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 from coopnode.common import units
-from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.money import parse_price, parse_quantity
 from coopnode.common.text import slugify
-from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ImportFormat, RowResult, parse_rows
-from coopnode.inventory.importers.tables import TableRow, TableSource
-
-REQUIRED_FIELDS = ("producer", "name", "units", "unit_type", "price", "on_hand")
-_KILOLITER = "kl"
-"""Open Food Network's symbol for 1000 liters, which needs special handling because other formats lack it."""
+from coopnode.inventory.importers.cell_escaping import join_list
+from coopnode.inventory.importers.product_rows import RowRules
+from coopnode.inventory.importers.table_formats import FieldTable, PreparedRow, TableFormat
+from coopnode.inventory.importers.tables import TableRow
 
 
-def matches_format(columns: frozenset[str]) -> bool:
-    """Return whether the column names match this format."""
-    return set(REQUIRED_FIELDS) <= columns
+def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
+    return (_prepare_row(row) if isinstance(row, TableRow) else row for row in table)
 
 
-def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
-    """Yield the table's listings. The file names no currency, so prices are in `currency`."""
-    return parse_rows(table.iter_rows(), lambda row: _parse_listing(row, currency))
-
-
-def _parse_listing(row: TableRow, currency: str) -> ImportedListing:
-    name, variant = row.get("name"), row.get("display_name")
-    if not name:
-        raise ParseError("has no title")
-    unit = _parse_unit(row)
-    category = row.get("category")
-    listing = {
-        "title": fields.build_variant_title(name, [] if variant == name else [variant]),
-        **unit,
-        **fields.drop_empty(
-            {
-                "text": html_to_text(row.get("description")),
-                "brand": row.get("producer")[:100],
-                "category": fields.parse_category_path(category),
-                "variant_of": slugify(row.get("producer"), name) if variant else "",
-            }
-        ),
-    }
-    if row.get("price"):
-        listing |= {"price_minor": parse_price(row.get("price"), currency, decimal="."), "currency": currency}
-    sku = row.get("sku") or slugify(row.get("producer"), name, variant, row.get("units"), row.get("unit_type"))
-    return row.to_listing(sku, listing, _parse_stock(row))
-
-
-def _parse_unit(row: TableRow) -> dict[str, Any]:
-    """Parse the pack size, such as "500" and "g". Without a unit type, the product is counted in pieces."""
-    size, unit_type = row.get("units") or "1", row.get("unit_type").casefold()
-    if not unit_type:
-        unit_name = row.get("variant_unit_name")
-        unit_fields: dict[str, Any] = {"unit": "C62", "pack_milli": parse_quantity(size, decimal=".")}
-        return unit_fields | ({"attributes": {"Sold by": unit_name}} if unit_name else {})
-    named_unit = units.find_unit("l" if unit_type == _KILOLITER else unit_type)
-    if named_unit is None or named_unit.unit.base_unit is None:
-        raise ParseError(
-            "'{unit_type}' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz",
-            unit_type=unit_type[:40],
+def _prepare_row(row: TableRow) -> PreparedRow:
+    cells, size, unit_type = row.cells, row.get("size") or "1", row.get("unit_type").casefold()
+    alias = units.find_unit(unit_type)
+    if unit_type not in ("", "kl") and (alias is None or alias.unit.base_unit is None):
+        return row.to_bad_row(
+            Message(
+                "'{unit_type}' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz",
+                unit_type=unit_type[:40],
+            )
         )
-    factor = 1_000 if unit_type == _KILOLITER else named_unit.multiplier
-    return {"unit": named_unit.unit.code, "pack_milli": parse_quantity(size, decimal=".") * factor}
+    # Its gallon is the US gallon in every country.
+    cells["unit"] = {"kl": f"1000 x {size} l", "gal": f"{size} US gal"}.get(unit_type, f"{size} {unit_type or 'piece'}")
+    if not unit_type and row.get("item_name"):
+        cells["attributes"] = f"Sold by: {join_list(row.get('item_name').split(), ' ', ':')}"
+    if row.get("display_name"):
+        cells["variant_of"] = slugify(row.get("brand"), row.get("title"))
+        cells["variant_name"] = "" if row.get("display_name") == row.get("title") else row.get("display_name")
+    return row
 
 
-def _parse_stock(row: TableRow) -> tuple[ImportedStockLevel, ...]:
-    if row.get("on_demand").casefold() in ("1", "true", "yes"):
-        return (ImportedStockLevel(available=True),)
-    on_hand = row.get("on_hand")
-    return (ImportedStockLevel(quantity_milli=parse_quantity(on_hand, decimal=".")),) if on_hand else ()
-
-
-FORMAT = ImportFormat(
+FORMAT = TableFormat(
     "openfood",
     Message("Open Food Network product list or inventory"),
-    REQUIRED_FIELDS,
-    TableSource,
-    matches_format,
-    read_listings,
+    {
+        "brand": "producer",
+        "title": "name",
+        "display_name": "display_name",
+        "sku": "sku",
+        "text": "description",
+        "category": "category",
+        "size": "units",
+        "unit_type": "unit_type",
+        "item_name": "variant_unit_name",
+        "price": "price",
+        "quantity": "on_hand",
+        "tracked": "on_demand",
+    },
+    required=("brand", "title", "size", "unit_type", "price", "quantity"),
+    harmless="available_on",
+    values={"tracked": {"1|true|yes": "no", ".*": ""}},
+    rules=RowRules(sku_parts=("brand", "title", "display_name", "size", "unit_type"), decimal="."),
+    prepare=_prepare_rows,
 )

@@ -1,118 +1,191 @@
-"""Importer for PrestaShop import tables and back-office product lists.
+"""PrestaShop import tables and back-office product lists, in English, German and French.
 
 Variants ("combinations") are either rows of the product table or a separate table without names and prices; in that
-case both tables are read from one ZIP. Header hints such as "Name *" or "Categories (x,y,z...)" are stripped. If a
-price column does not state whether tax is included, that is left unspecified.
+case both tables are read from one ZIP.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
-from decimal import ROUND_HALF_UP, Decimal
-from typing import Any
+from collections.abc import Iterator
+from dataclasses import replace
+from decimal import Decimal
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.money import currency_exponent, parse_number, parse_price, parse_quantity, to_decimal
+from coopnode.common.money import parse_number
 from coopnode.common.text import slugify
-from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.archives import ArchiveSource
-from coopnode.inventory.importers.formats.prestashop_headers import ENGLISH_NAMES, PRICE_COLUMNS
-from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import (
-    BadRow,
-    ImportedListing,
-    ImportedStockLevel,
-    ImportFormat,
-    RowResult,
-    SkippedRow,
-)
+from coopnode.inventory.importers.cell_escaping import join_list
+from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, RowResult
+from coopnode.inventory.importers.product_rows import HIDDEN, RowRules, name_variant
+from coopnode.inventory.importers.table_formats import FieldTable, PreparedRow, TableFormat
 from coopnode.inventory.importers.tables import TableRow, TableSource, UnreadableFileError
 
-REQUIRED_FIELDS = ("Product ID", "Active (0/1)", "Name", "Price tax excluded", "Reference")
-REQUIRED_VARIANT_FIELDS = ("Product ID", "Attribute (Name:Type:Position)", "Value (Value:Position)")
-_HINT = re.compile(r"(?:\s*(?:\([^)]*\)|\[[^\]]*\]|\*|#|:))+\s*$")
-_PRICE_COLUMNS = {
-    "price tax included": True,
-    "price tax incl.": True,
-    "price (tax incl.)": True,
-    "price tax excluded": False,
-    "price tax excl.": False,
-    "price (tax excl.)": False,
-    "price tax excluded or price tax included": None,
-    **PRICE_COLUMNS,
+_HINT = r"(?:[ *#:]|\([^)]*\)|\[[^\]]*\])*"
+"""What follows a column's name: "Name *", "Categories (x,y,z...)", "Reference #"."""
+_HINTED_COLUMNS: dict[str, tuple[str, ...]] = {
+    "id": ("Product ID|ID|ID produit|Produkt-ID|Artikel-ID",),
+    "published": ("Active|Status|Enabled|actif|aktiv|état|etat|statut",),
+    "title": ("Name|nom",),
+    "sku": (r"Reference|référence|référence n°|referenz|artikelnummer|artikel-nr\.",),
+    "product_sku": ("Product reference",),
+    "variant_sku": ("Combination reference",),
+    "category": ("Categories|Category|catégories?|kategorien?",),
+    "quantity": ("Quantity|quantité|menge|anzahl",),
+    "min_quantity": ("Minimal quantity|quantité minimale|mindestmenge|mindestbestellmenge",),
+    "brand": ("Manufacturer|fabricant|hersteller", "Brand|marque|marke"),
+    "mpn": ("MPN",),
+    "gtin": ("EAN-?13|EAN", "UPC"),
+    "weight_kg": ("Weight|poids|gewicht",),
+    "image_urls": ("Image URLs?|Images URL|Image|urls? des images|bild-urls?",),
+    "text": (
+        "Description|beschreibung",
+        "Short description|Summary|résumé|récapitulatif|description courte|kurzbeschreibung",
+    ),
+    "tags": ("Tags|mots.clés|étiquettes|schlagwörter",),
+    "url": ("Link to product|Link to product page",),
+    "features": ("Feature|caractéristique|eigenschaft",),
+    "condition": ("Condition|zustand",),
+    "visibility": ("Visibility|visibilité|sichtbarkeit",),
+    "available": ("Available for order|disponible à la vente|disponible pour commande|bestellbar",),
+    "backorder": ("Out of stock|Out of stock action|Action when out of stock",),
+    "show_price": ("Show price",),
+    "discount_amount": ("Discount amount|montant de la remise|montant de la réduction|rabattbetrag",),
+    "discount_percent": ("Discount percent|pourcentage de réduction|pourcentage de la remise|rabatt in prozent",),
+    "sale_from": ("Discount from|réduction de|remise du|rabatt von",),
+    "sale_until": ("Discount to|réduction à|remise au|rabatt bis",),
+    "option_names": ("Attribute",),
+    "option_values": ("Value",),
+    "price_impact": ("Impact on price",),
+    "weight_impact": ("Impact on weight",),
 }
-_MAX_HEADER_CHARS = 200
-_ATTRIBUTE_GROUPS = re.compile(r"([^:,|]{1,200}+):(?:select|radio|color)(?::\d+)?", re.IGNORECASE)
-_HIGH_PRECISION_PRICE = re.compile(r"\d+[.,]\d{4,6}")
+_PRICE_COLUMNS = {
+    "gross_price": r"Price tax included|Price \(?tax incl\.\)?|prix \(?ttc\)?|preis \((?:inkl\. mwst\.|bruttopreis)\)",
+    "net_price": r"Price tax excluded|Price \(?tax excl\.\)?|prix \(?ht\)?"
+    r"|preis \((?:(?:ohne|zzgl\.) mwst\.|nettopreis)\)",
+    "price": "Price tax excluded or Price tax included|prix ht ou prix ttc|prix ht ou ttc",
+}
+_VARIANT_FIELDS = ("quantity", "gtin", "mpn", "image_urls", "min_quantity")
+_OPTION_NAME = re.compile(r"([^:,;|]{1,200}+):(?:select|radio|color)(?::\d+)?", re.IGNORECASE)
 _POSITION_SUFFIX = re.compile(r":\d+$")
-_NO_DATE = ("", "0000-00-00", "0000-00-00 00:00:00")
 
 
-def matches_format(columns: frozenset[str]) -> bool:
-    """Return whether the column names match this format."""
-    normalized = {_normalize_column(column) for column in columns}
-    has_price = not _PRICE_COLUMNS.keys().isdisjoint(columns)
-    return (
-        has_price and {"name", "reference"} <= normalized and not {"active", "status", "enabled"}.isdisjoint(normalized)
+def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
+    return (row if isinstance(row, BadRow) else _prepare_row(row, row, table) for row in table)
+
+
+def _prepare_row(row: TableRow, product: TableRow, table: FieldTable) -> PreparedRow:
+    """Return a complete row for a product, or for one of its variants."""
+    parent_sku = product.get("sku") or (f"ps-{product.get('id')}" if product.get("id") else "")
+    cells = product.cells | {name: row.get(name) for name in _VARIANT_FIELDS if row.get(name)} | {"sku": parent_sku}
+    listed = replace(row, cells=cells)
+    try:
+        cells |= _get_options(row)
+        if "option_value:1" in cells:
+            name_variant(listed)
+            own_sku = row.get("variant_sku" if row is product else "sku")
+            cells |= {"sku": own_sku or slugify(parent_sku, cells["variant_name"]), "variant_of": parent_sku}
+            cells["quantity"] = row.get("quantity")
+        _set_price(listed, _parse_signed(row.get("price_impact")), table)
+        weight_kg = _parse_signed(product.get("weight_kg")) + _parse_signed(row.get("weight_impact"))
+    except ParseError as error:
+        return row.to_bad_row(error.message)
+    features = [feature.split(":") for feature in re.split("[,;]", product.get("features"))]
+    features.append(["Condition", product.get("condition").casefold()])
+    cells["attributes"] = "\n".join(
+        f"{join_list(name.split(), ' ', ':')}: {' '.join(values[0].split())}"
+        for name, *values in features
+        if name.strip() and values and values[0].strip()
     )
+    cells["weight:kg"] = f"{weight_kg:f}" if weight_kg > 0 else ""
+    categories = (name.strip() for name in re.split("[,;]", product.get("category")))
+    cells["category"] = next((name for name in categories if name and not name.isdigit()), "").replace("/", ">")
+    return listed
 
 
-def has_variant_columns(columns: frozenset[str]) -> bool:
-    return {"attribute", "value"} <= {_normalize_column(column) for column in columns}
+def _get_options(row: TableRow) -> dict[str, str]:
+    """Return the option cells for "Size:select:0,Color:color:1" and "M:1,Blue:3". Shops choose the separator."""
+    names, text = _OPTION_NAME.findall(row.get("option_names")), row.get("option_values")
+    if not names or not text:
+        return {}
+    candidates = ([text], *map(text.split, ";|,"))
+    values = next((candidate for candidate in candidates if len(candidate) == len(names)), None)
+    if values is None:
+        raise ParseError("the number of values in '{text}' does not match the number of attributes", text=text[:60])
+    cells = {}
+    for number, (name, value) in enumerate(zip(names, values, strict=True), 1):
+        cells[f"option_name:{number}"] = name.strip()
+        cells[f"option_value:{number}"] = _POSITION_SUFFIX.sub("", value.strip())
+    return cells
 
 
-def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
-    """Yield the table's listings. The file names no currency, so prices are in `currency`."""
-    for product in _iter_products(table, currency):
-        yield product if isinstance(product, BadRow) else _try_parse(product, product.parse)
+def _set_price(row: TableRow, net_impact: Decimal, table: FieldTable) -> None:
+    """Choose the gross price if there is one, and add a variant's surcharge, which excludes tax."""
+    cells, gross, net = row.cells, row.get("gross_price"), row.get("net_price")
+    price = "" if row.get("show_price") == "0" else gross or net or row.get("price")
+    cells |= {"price": price, "tax_included": "yes" if gross else "no" if net else ""}
+    if net and not gross and _parse_signed(row.get("discount_amount")):
+        cells["discount_amount"] = cells["discount_percent"] = ""
+        table.context.report_doubt(
+            "discount",
+            Message(
+                "The discount of '{sku}' includes tax, but its price does not, so the discount is left out. Export "
+                "prices including tax to keep it.",
+                sku=row.get("sku")[:64],
+            ),
+        )
+    if price and net_impact:
+        amount, net_amount = (_parse_signed(re.sub(r"[^\d.,-]", "", text)) for text in (price, net))
+        if gross and net_amount:
+            net_impact *= amount / net_amount
+        elif gross or not net:
+            raise ParseError("has a variant-specific price: also export the product prices excluding tax")
+        cells["price"] = f"{amount + net_impact:.6f}"
 
 
-def read_with_variants(archive: ArchiveSource, currency: str) -> Iterator[RowResult]:
+def _parse_signed(text: str) -> Decimal:
+    number = parse_number(text.removeprefix("-") or "0", decimal=".,")
+    return -number if text.startswith("-") else number
+
+
+def _is_variant_table(columns: frozenset[str]) -> bool:
+    return replace(FORMAT, required=("option_names", "option_values")).matches(columns)
+
+
+def _read_with_variants(archive: ArchiveSource, context: ReadContext) -> Iterator[RowResult]:
     """Read an archive with one product table and one variant table. Raises UnreadableFileError."""
-    products = [table for table in archive.tables if matches_format(table.names)]
-    variants = [table for table in archive.tables if not matches_format(table.names)]
+    products = [FORMAT.open(table, context) for table in archive.tables if FORMAT.matches(table.names)]
+    variants = [FORMAT.open(table, context) for table in archive.tables if not FORMAT.matches(table.names)]
     if len(products) != 1 or len(variants) != 1:
         raise UnreadableFileError(
             "{name} must contain one product table and one variant table. Remove the other files, or extract "
             "it and import the table you need.",
             name=archive.path.name,
         )
-    return _join_variants(products[0], variants[0], currency)
+    return products[0].parse(_join_variants(products[0], variants[0]))
 
 
-def _join_variants(products: TableSource, variants: TableSource, currency: str) -> Iterator[RowResult]:
-    variants_by_product: dict[str, list[_ProductRow]] = {}
-    for variant_row in _iter_products(variants, currency):
-        if isinstance(variant_row, BadRow):
-            yield variant_row
+def _join_variants(products: FieldTable, variants: FieldTable) -> Iterator[PreparedRow]:
+    by_product: dict[str, list[TableRow]] = {}
+    for row in variants:
+        if isinstance(row, BadRow):
+            yield row
         else:
-            variants_by_product.setdefault(
-                variant_row.get("product id") or variant_row.get("product reference"), []
-            ).append(variant_row)
-    for product in _iter_products(products, currency):
+            by_product.setdefault(row.get("id") or row.get("product_sku"), []).append(row)
+    for product in products:
         if isinstance(product, BadRow):
             yield product
-            continue
-        product_variants = variants_by_product.pop(product.get("product id", "id"), None) or variants_by_product.pop(
-            product.get("reference"), None
-        )
-        for variant in product_variants or ():
-            yield _try_parse(variant, lambda variant=variant, product=product: variant.parse_variant(product))  # type: ignore[misc]
-        if product_variants is None:
-            yield _try_parse(product, product.parse)
-    for orphans in variants_by_product.values():
-        yield from (
-            orphan.row.to_bad_row(Message("this variant's product is missing from the product table"))
-            for orphan in orphans
-        )
+        else:
+            rows = by_product.pop(product.get("id"), None) or by_product.pop(product.get("sku"), [product])
+            yield from (_prepare_row(row, product, products) for row in rows)
+    for rows in by_product.values():
+        yield from (row.to_bad_row(Message("this variant's product is missing from the product table")) for row in rows)
 
 
 def reject_variants_only(table: TableSource) -> None:
     """Raise UnreadableFileError if the table has variants without their products."""
-    if has_variant_columns(table.names):
+    if _is_variant_table(table.names) and not FORMAT.matches(table.names):
         raise UnreadableFileError(
             "{name} lists PrestaShop variants without names and prices. Put it in a ZIP file together with the "
             "product table and import that.",
@@ -120,212 +193,31 @@ def reject_variants_only(table: TableSource) -> None:
         )
 
 
-def _iter_products(table: TableSource, currency: str) -> Iterator[_ProductRow | BadRow]:
-    columns = {_normalize_column(column): column for column in reversed(table.columns)}
-    for row in table.iter_rows():
-        yield row if isinstance(row, BadRow) else _ProductRow(row, columns, currency)
-
-
-def _try_parse(product: _ProductRow, parse: Callable[[], RowResult]) -> RowResult:
-    try:
-        return parse()
-    except ParseError as error:
-        return product.row.to_bad_row(error.message)
-
-
-def _normalize_column(column: str) -> str:
-    """Strip hints ("name *", "categories (x,y,z...)", "reference #") and translate the name to English."""
-    # No PrestaShop column is this long, and the hint pattern takes quadratic time.
-    if column in _PRICE_COLUMNS or column.startswith("price") or len(column) > _MAX_HEADER_CHARS:
-        return column
-    column = _HINT.sub("", column)
-    return ENGLISH_NAMES.get(column, column)
-
-
-@dataclass(frozen=True, slots=True)
-class _ProductRow:
-    """A row whose cells are looked up by normalized column name."""
-
-    row: TableRow
-    columns: Mapping[str, str]
-    currency: str
-
-    def parse(self) -> ImportedListing | SkippedRow:
-        """Parse the row as a plain product, or as a variant if it has options such as size or color."""
-        return self.parse_variant(self) if self._parse_options() else self._build_listing(self, {})
-
-    def parse_variant(self, product: _ProductRow) -> ImportedListing | SkippedRow:
-        """Parse a variant, inheriting missing values from `product`."""
-        return self._build_listing(product, self._parse_options())
-
-    def get(self, *names: str) -> str:
-        """Return the first non-empty cell in the given columns."""
-        cells = (self.row.get(self.columns[name]) for name in names if name in self.columns)
-        return next(filter(None, cells), "")
-
-    def _build_listing(self, product: _ProductRow, options: dict[str, str]) -> ImportedListing | SkippedRow:
-        if product.get("active", "status", "enabled").casefold() in ("0", "no", "false", "disabled"):
-            return self.row.to_skipped_row(Message("not published in the shop"))
-        if product.get("visibility").casefold() == "none":
-            return self.row.to_skipped_row(Message("hidden from the shop's catalog"))
-        product_id = product.get("product id", "id")
-        parent = product.get("reference") or (f"ps-{product_id}" if product_id else "")
-        if not parent:
-            raise ParseError("has no SKU")
-        listing = product._parse_fields()
-        if not options:
-            return self.row.to_listing(parent, listing, self._parse_stock(product))
-        variant_sku = self.get("combination reference") if self is product else self.get("reference")
-        listing["title"] = fields.build_variant_title(listing["title"], options.values())
-        listing["attributes"] = fields.build_attributes([*options.items(), *listing.get("attributes", {}).items()])
-        listing["variant_of"] = parent
-        if self is not product:
-            listing |= self._parse_variant_overrides()
-        listing |= product._parse_pricing(self._parse_signed_number("impact on price"))
-        weight_g = product._parse_weight_g() + round(self._parse_signed_number("impact on weight") * 1_000)
-        if weight_g > 0:
-            listing["weight_g"] = weight_g
-        return self.row.to_listing(
-            variant_sku or slugify(parent, *options.values()), listing, self._parse_stock(product)
-        )
-
-    def _parse_options(self) -> dict[str, str]:
-        """Return a variant's options by name, from cells such as "Size:select:0,Color:color:1" and "M:1,Blue:3"."""
-        groups = [group.strip() for group in _ATTRIBUTE_GROUPS.findall(self.get("attribute"))]
-        raw_values = self.get("value")
-        if not groups or not raw_values:
-            return {}
-        candidates = ([raw_values], raw_values.split(","), raw_values.split("|"))
-        values = next((candidate for candidate in candidates if len(candidate) == len(groups)), None)
-        if values is None:
-            raise ParseError(
-                "the number of values in '{text}' does not match the number of attributes",
-                text=raw_values[:60],
-            )
-        return {name: _POSITION_SUFFIX.sub("", value.strip()) for name, value in zip(groups, values, strict=True)}
-
-    def _parse_fields(self) -> dict[str, Any]:
-        condition = self.get("condition").casefold()
-        listing = {
-            "title": fields.parse_title(self.get("name")),
-            **self._parse_pricing(Decimal(0)),
-            **fields.drop_empty(
-                {
-                    "text": html_to_text(self.get("description", "short description", "summary")),
-                    "brand": self.get("manufacturer", "brand"),
-                    "mpn": self.get("mpn"),
-                    "category": self._parse_category(),
-                    "tags": fields.parse_tags(self.get("tags"), ","),
-                    "image_urls": self._parse_image_urls(),
-                    "url": self.get("link to product", "link to product page"),
-                    "weight_g": self._parse_weight_g() or None,
-                    "attributes": self._parse_features()
-                    | ({"Condition": condition} if condition not in ("", "new") else {}),
-                }
-            ),
-        }
-        return listing | self._parse_minimum() | self._parse_barcode()
-
-    def _parse_variant_overrides(self) -> dict[str, Any]:
-        """Return the product fields that this variant overrides: MPN, images, minimum quantity and GTIN."""
-        overrides = fields.drop_empty({"mpn": self.get("mpn"), "image_urls": self._parse_image_urls()})
-        return (
-            overrides
-            | self._parse_minimum()
-            | {name: value for name, value in self._parse_barcode().items() if name == "gtin"}
-        )
-
-    def _parse_minimum(self) -> dict[str, int]:
-        cell = self.get("minimal quantity")
-        number = fields.parse_integer(cell) if cell else 0
-        return {"min_quantity": number} if number > 1 else {}
-
-    def _parse_barcode(self) -> dict[str, Any]:
-        barcode_fields: dict[str, Any] = {}
-        fields.apply_barcode(self.get("ean13", "ean-13", "ean", "upc"), barcode_fields)
-        return barcode_fields
-
-    def _parse_image_urls(self) -> list[str]:
-        return fields.filter_urls(self.get("image urls", "image url", "image", "images url").split(","))
-
-    def _parse_pricing(self, impact: Decimal) -> dict[str, Any]:
-        """Return the price fields: the base price plus the variant's pre-tax surcharge `impact`, less permanent
-        discounts.
-        """
-        prices = {name: self.row.get(name) for name in _PRICE_COLUMNS if self.row.get(name)}
-        if not prices or self.get("show price") == "0":
-            return {}
-        name = next(iter(prices))
-        tax_included, price = _PRICE_COLUMNS[name], self._parse_amount(prices[name])
-        if impact and tax_included is not False:
-            net = next(
-                (self._parse_amount(prices[column]) for column in prices if _PRICE_COLUMNS[column] is False), Decimal(0)
-            )
-            if not net:
-                raise ParseError("has a variant-specific price: also export the product prices excluding tax")
-            impact *= price / net
-        price = self._apply_discount(price + impact, is_net=tax_included is False)
-        if price < 0:
-            raise ParseError("has a negative price")
-        # Round as PrestaShop does for display.
-        minor = int(price.scaleb(currency_exponent(self.currency)).to_integral_value(ROUND_HALF_UP))
-        pricing = {"price_minor": minor, "currency": self.currency}
-        return pricing if tax_included is None else pricing | {"tax_included": tax_included}
-
-    def _parse_amount(self, text: str) -> Decimal:
-        """Parse a price. PrestaShop's database stores six decimals."""
-        if _HIGH_PRECISION_PRICE.fullmatch(text):
-            return Decimal(text.replace(",", "."))
-        return to_decimal(parse_price(text, self.currency), self.currency)
-
-    def _apply_discount(self, price: Decimal, *, is_net: bool) -> Decimal:
-        if self.get("discount from") not in _NO_DATE or self.get("discount to") not in _NO_DATE:
-            return price  # time-limited discounts are ignored
-        percent = self._parse_signed_number("discount percent")
-        amount = Decimal(0) if is_net else self._parse_signed_number("discount amount")  # includes tax
-        return max(Decimal(0), price * (1 - percent / 100) - amount)
-
-    def _parse_signed_number(self, name: str) -> Decimal:
-        """Parse a number that may be negative, defaulting to zero."""
-        cell = self.get(name)
-        number = parse_number(cell.removeprefix("-"), decimal=".,") if cell else Decimal(0)
-        return -number if cell.startswith("-") else number
-
-    def _parse_weight_g(self) -> int:
-        return round(self._parse_signed_number("weight") * 1_000)
-
-    def _parse_category(self) -> list[str]:
-        """Return the first named category. Numeric IDs mean nothing to buyers."""
-        categories = (category.strip() for category in self.get("categories", "category").split(","))
-        name = next((category for category in categories if category and not category.isdigit()), "")
-        return fields.parse_category_path(name.replace("/", ">"))
-
-    def _parse_features(self) -> dict[str, str]:
-        """Parse features such as "Material:Ash:1, Color:red:2"."""
-        parts = (feature.split(":") for feature in self.get("feature").split(","))
-        return fields.build_attributes((part[0], part[1]) for part in parts if len(part) > 1)
-
-    def _parse_stock(self, product: _ProductRow) -> tuple[ImportedStockLevel, ...]:
-        """Return the stock quantity, or "available" if it is zero and backorders are allowed."""
-        quantity = self.get("quantity")
-        if product.get("available for order") == "0":
-            return (ImportedStockLevel(available=False),)
-        if not quantity:
-            return ()
-        quantity_milli = 0 if quantity.startswith("-") else parse_quantity(quantity)
-        if quantity_milli == 0 and product.get("out of stock", "action when out of stock") == "1":
-            return (ImportedStockLevel(available=True),)
-        return (ImportedStockLevel(quantity_milli=quantity_milli),)
-
-
-FORMAT = ImportFormat(
-    "prestashop", Message("PrestaShop product table"), REQUIRED_FIELDS, TableSource, matches_format, read_listings
+FORMAT = TableFormat(
+    "prestashop",
+    Message("PrestaShop product table"),
+    {
+        **_PRICE_COLUMNS,
+        **{name: tuple(f"(?:{names}){_HINT}" for names in choices) for name, choices in _HINTED_COLUMNS.items()},
+    },
+    required=("published", "title", "sku", "net_price gross_price price"),
+    # "On sale" shows a badge, and "Unit price" is the reference price per kilogram.
+    harmless=r"(on sale|unit price|unity|impact on unit price|wholesale|available|product available|combination avail"
+    r"|text when|label when|delivery time|delete existing|advanced stock|depends on stock|send me|receive a low).*",
+    values={
+        "backorder": {"1": "yes", ".*": "no"},
+        "min_quantity": {"[01]": ""},
+        "condition": {"new": ""},
+        "available": {"1": ""},
+    },
+    rules=RowRules(withdrawals=(("visibility", "none", HIDDEN),), list_separators=",;"),
+    prepare=_prepare_rows,
 )
 VARIANTS_FORMAT = ImportFormat(
     "prestashop-variants",
     Message("ZIP of PrestaShop product and variant (combination) tables"),
-    REQUIRED_VARIANT_FIELDS,
+    ("Product ID", "Attribute (Name:Type:Position)", "Value (Value:Position)"),
     ArchiveSource,
-    lambda columns: matches_format(columns) and has_variant_columns(columns),
-    read_with_variants,
+    lambda columns: FORMAT.matches(columns) and _is_variant_table(columns),
+    _read_with_variants,
 )

@@ -7,9 +7,6 @@ column order in every language.
 from __future__ import annotations
 
 import re
-from dataclasses import replace
-
-from coopnode.inventory.importers.tables import TableHeader, TableSource
 
 # English, German, French, Spanish, Italian, Dutch, Polish, Portuguese, Swedish, Danish, Czech, Turkish, Russian.
 _TRANSLATIONS = {
@@ -115,11 +112,6 @@ def is_full_export(columns: tuple[str, ...] | frozenset[str]) -> bool:
     """Return whether this is a full export: an ID, one weight, three dimensions and 35 or more columns."""
     weights, lengths = (sum(1 for column in columns if pattern.fullmatch(column)) for pattern in (_WEIGHT, _LENGTH))
     return weights == 1 and lengths == 3 and len(columns) >= 35 and "id" in columns
-
-
-def translate_table(table: TableSource) -> TableSource:
-    """Return the table with English column names."""
-    return replace(table, parsed_header=TableHeader(table.header_row, table.header, translate_columns(table.columns)))
 
 
 def _name_by_position(names: list[str], weight_index: int) -> None:

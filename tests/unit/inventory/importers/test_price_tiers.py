@@ -1,4 +1,4 @@
-"""Tests for deriving pack sizes and price tiers with integer prices."""
+"""Tests for converting wholesale prices to exact listing prices."""
 
 from __future__ import annotations
 
@@ -8,55 +8,53 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import ParseError
-from coopnode.inventory.importers.price_tiers import build_pricing, recover_gross_price
+from coopnode.inventory.importers.price_tiers import build_pricing
 
 
-def build_tiers(*prices: tuple[int, str], currency: str = "EUR", **numbers: int) -> dict[str, Any]:
+def build_tiers(*prices: tuple[int, str], currency: str = "EUR", base: str = "1", **tax: Any) -> dict[str, Any]:
     tiers = [(Decimal(bound), Decimal(amount)) for bound, amount in prices]
-    return build_pricing(tiers, currency, **{name: Decimal(value) for name, value in numbers.items()})
+    return build_pricing(tiers, currency, base_quantity=Decimal(base), **tax)
 
 
 @pytest.mark.parametrize(
     ("actual", "expected"),
     [
         (build_tiers((1, "4.20")), {"price_minor": 420}),
-        (
-            build_tiers((1, "4.20"), (10, "4"), (100, "3.9")),
-            {"price_minor": 420, "price_tiers": [[10, 400], [100, 390]]},
-        ),
+        (build_tiers((1, "4.2"), (100, "3.9"), (10, "4")), {"price_minor": 420, "price_tiers": [[10, 400], [100, 390]]}),
         (build_tiers((1, "4.20"), (1, "4.50")), {"price_minor": 420}),
         (build_tiers((1, "420"), currency="JPY"), {"price_minor": 420, "currency": "JPY"}),
-        (build_tiers((1, "5"), basis_quantity=100), {"price_minor": 5}),
-        (build_tiers((1, "4.2"), basis_quantity=100), {"price_minor": 42, "pack_milli": 10_000}),
-        (build_tiers((1, "0.0129")), {"price_minor": 129, "pack_milli": 100_000}),
-        (
-            build_tiers((1, "12"), content_quantity=6, min_quantity=2),
-            {"price_minor": 1200, "pack_milli": 6_000, "min_quantity": 2},
-        ),
+        (build_tiers((1, "4.2"), base="100"), {"price_minor": 420, "base_quantity": 100}),
+        (build_tiers((1, "1.50"), base="0.1"), {"price_minor": 1500}),
+        (build_tiers((1, "0.0129")), {"price_minor": 129, "base_quantity": 100}),
         (build_tiers((5, "12")), {"price_minor": 1200, "min_quantity": 5}),
         (
-            build_tiers((1, "0.125"), (1000, "0.1"), min_quantity=15),
-            {"price_minor": 125, "price_tiers": [[100, 100]], "min_quantity": 2, "pack_milli": 10_000},
+            build_tiers((1, "0.125"), (1000, "0.1")),
+            {"price_minor": 125, "price_tiers": [[1000, 100]], "base_quantity": 10},
         ),
     ],
 )
-def test_pack_size_is_scaled_to_integer_price(actual: dict[str, Any], expected: dict[str, Any]) -> None:
+def test_prices_are_exact(actual: dict[str, Any], expected: dict[str, Any]) -> None:
     assert actual == {"currency": "EUR"} | expected
 
 
 def test_no_prices_yield_no_price_fields() -> None:
     assert build_tiers() == {}
-    assert build_tiers(content_quantity=6) == {"pack_milli": 6_000}
 
 
-def test_price_not_integral_per_thousand_is_rejected() -> None:
+def test_price_with_too_many_decimals_is_rejected() -> None:
     with pytest.raises(ParseError, match="too many decimals: EUR allows 2"):
-        build_tiers((1, "0.0000123"))
+        build_tiers((1, "0.000000001"))
 
 
 @pytest.mark.parametrize(
-    ("amount", "tax_bp", "price_minor"),
-    [("2.3364", 700, 250), ("100.0252", 1_900, 11_903), ("2.34", 700, None), ("0.0129", 1_900, None)],
+    ("amount", "tax_bp", "price_minor", "is_gross"),
+    [
+        ("2.3364", 700, 250, True),
+        ("100.0252", 1_900, 11_903, True),
+        ("2.34", 700, 234, False),
+        ("0.0129", 1_900, 129, False),
+    ],
 )
-def test_gross_price_is_recovered_from_net_price(amount: str, tax_bp: int, price_minor: int | None) -> None:
-    assert recover_gross_price(Decimal(amount), "EUR", tax_bp) == price_minor
+def test_gross_price_is_recovered_from_net_price(amount: str, tax_bp: int, price_minor: int, is_gross: bool) -> None:
+    pricing = build_tiers((1, amount), tax_included=False, tax_bp=tax_bp)
+    assert (pricing["price_minor"], pricing["tax_included"]) == (price_minor, is_gross)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers.formats.woocommerce import matches_format
+from coopnode.inventory.importers.formats.woocommerce import FORMAT
 from coopnode.inventory.importers.formats.woocommerce_headers import translate_columns
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, SkippedRow, read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
@@ -31,7 +31,7 @@ LOCALIZED_HEADERS = {
 def test_localized_columns_are_translated(language: str) -> None:
     columns = tuple(LOCALIZED_HEADERS[language].split("|"))
     assert translate_columns(columns) == ("type", "sku", "name", "published", "regular price", "categories", "stock")
-    assert matches_format(frozenset(columns))
+    assert FORMAT.matches(frozenset(columns))
 
 
 def test_german_export_is_imported() -> None:
