@@ -46,6 +46,7 @@ nav:
   - Sellers:
       - sellers/admin.md
       - sellers/products.md
+      - sellers/file-formats.md
       - sellers/pricing.md
       - sellers/feeds.md
       - sellers/till-and-erp.md

@@ -271,6 +271,8 @@ class ImportStarted(Struct):
     now_ms: int
     report: ImportReport | None = None
     preview: ImportPreview | None = None
+    country: str = ""
+    """The country in the seller's profile, if any."""
 
 
 class LastImport(Struct):

@@ -31,8 +31,10 @@ from coopnode.inventory.importers.formats.ndjson import NdjsonSource
 from coopnode.inventory.importers.html_tables import open_html_table
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.json_reader import open_json
+from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.reader import FORMATS, BadRow, ImportFormat, RowResult, UnknownColumnsError
+from coopnode.inventory.importers.record_files import RecordSource, open_records
 from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, open_xml
 from coopnode.protocol.limits import KIB
@@ -180,6 +182,8 @@ def _flatten(element: Element, depth: int) -> Iterator[FuzzCase]:
 
 def _build_source(import_format: ImportFormat, case: FuzzCase) -> ImportSource:
     """Rebuild an import source from a case."""
+    if import_format.source_type is RecordSource:
+        return open_records(write_scratch_file(case["data"]), case["data"]) or NdjsonSource(_DUMMY_PATH)
     if "data" in case:
         return (NdjsonSource if import_format.source_type is NdjsonSource else open_json)(
             write_scratch_file(case["data"])
@@ -222,7 +226,7 @@ def _format_target(import_format: ImportFormat) -> FuzzTarget:
         source = _build_source(import_format, case)
         if not import_format.matches(source.names):
             return "format not recognized"
-        return _summarize(_validate_rows(import_format.read(source, "EUR"), 1))
+        return _summarize(_validate_rows(import_format.read(source, ReadContext("EUR")), 1))
 
     fields = ("data", "elements", "headers", *["rows"] * 5)
     return FuzzTarget(

@@ -235,6 +235,8 @@ def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[i
             for other, other_scores in enumerate(scores)
             if other not in assignments and field in other_scores and other_scores[field][0] == score
         ]
+        if reason is MappingReason.COUNTS and len(rivals) > 1:
+            continue
         if field in _PREFERRED_NAMES and len(rivals) > 1:
             assignments |= dict.fromkeys(rivals, (field + UNDECIDED, MappingReason.AMBIGUOUS))
         else:
@@ -378,7 +380,7 @@ def _is_number(cell: str) -> bool:
         parse_number(re.sub(r"[^\d.,' -]", "", cell.lstrip("-")).removesuffix(",-"), decimal=".,")
     except ParseError:
         return False
-    return sum(map(str.isalpha, cell)) <= 3  # allows a currency code such as "EUR"
+    return sum(map(str.isalpha, cell)) <= 3 and not re.match(r"[A-Za-z]+-?\d+$", cell)  # "4 EUR", but not "A1"
 
 
 def _is_yes_or_no(cell: str) -> bool:

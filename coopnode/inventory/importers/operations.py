@@ -37,6 +37,7 @@ from coopnode.inventory.rpc_schemas import (
 )
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.storage import Transaction
 
@@ -70,7 +71,9 @@ def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) ->
         and known.inventory_version == journal.get_inventory_version(tx, context)
     ):
         return ImportStarted(context.env.now_ms(), known.report, known.preview), post_commit
-    return ImportStarted(context.env.now_ms()), post_commit
+    profile = own_records.get_own_record(tx, context, records.PROFILE, records.PROFILE_KEY)
+    country = "" if profile is None else unpack(profile).get("country", "")
+    return ImportStarted(context.env.now_ms(), country=country), post_commit
 
 
 def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:

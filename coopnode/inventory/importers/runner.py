@@ -26,6 +26,7 @@ from coopnode.inventory.rpc_schemas import (
     ContinueImport,
     ImportPreview,
     ImportReport,
+    ImportStarted,
     ImportStatus,
     PreviewImport,
     UndoImport,
@@ -96,7 +97,7 @@ def run_import(
     if started.report is not None:
         return ImportOutcome(started.report, started.preview, status=execute(ContinueImport()))
     try:
-        outcome = _prepare(execute, data_dir, file, options, started.now_ms, on_rows)
+        outcome = _prepare(execute, data_dir, file, options, started, on_rows)
         if fingerprint != _compute_fingerprint(data_dir, file, options):
             raise NodeError("The file changed while it was being read. Try again when it is complete.")
         has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
@@ -124,7 +125,7 @@ def _prepare(
     data_dir: DataDirectory,
     file: Path,
     options: ImportOptions,
-    now_ms: int,
+    started: ImportStarted,
     on_rows: Callable[[int], None],
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
@@ -132,12 +133,16 @@ def _prepare(
 
     outcome, lookup_mapping = ImportOutcome(), pipeline.load_column_mappings(data_dir, file)
     opened = reader.open_import_file(
-        file, format_name=options.format_name, currency=options.currency, lookup_mapping=lookup_mapping
+        file,
+        format_name=options.format_name,
+        currency=options.currency,
+        country=started.country,
+        lookup_mapping=lookup_mapping,
     )
     report, row_count = outcome.report, 0
     # An invalid row may be one of the products that seem to be missing.
     can_skip = options.keep_going and not options.is_complete
-    for batch in pipeline.batch_records(pipeline.iter_valid_records(opened.rows, report, now_ms)):
+    for batch in pipeline.batch_records(pipeline.iter_valid_records(opened.rows, report, started.now_ms)):
         if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
             execute(AddImportRows(batch))
         on_rows(report.imported + report.invalid + report.skipped - row_count)
@@ -148,7 +153,10 @@ def _prepare(
         return outcome
     ignored = {name.casefold() for name in options.ignored_columns}
     columns = [column for name, column in unread.items() if name.casefold() not in ignored]
-    outcome.questions = list(unread_columns.ask_about_columns(opened.source, columns, options.currency))
+    outcome.questions = [
+        *unread_columns.ask_about_columns(opened.source, columns, options.currency),
+        *opened.find_doubts(),
+    ]
     is_complete = options.is_complete and report.imported > 0
     outcome.preview = execute(PreviewImport(opened.format_name, is_complete))
     outcome.questions += outcome.preview.warnings

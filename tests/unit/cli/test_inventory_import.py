@@ -274,9 +274,16 @@ def test_columns_can_be_mapped_with_options(member: NodeCli) -> None:
     assert member.list_skus() == ["A1"]
 
 
+def test_equally_good_price_columns_need_a_choice(member: NodeCli) -> None:
+    path = member.write_file("Nr;Name;VK 1;VK 2\nA1;Bread;4,20;3,90\n")
+    assert "several columns may be 'Price'" in member.run_failing("stock", "import", path, "--column", "Nr=sku")
+    assert member.invoke("stock", "import", path, "--column", "VK 2=price").exit_code == 0
+    assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "3.90 EUR"
+
+
 def test_sidecar_file_defines_column_mapping(member: NodeCli) -> None:
     path = member.write_file("x;y;z\nA1;Bread;4,20\n")
-    member.write_file('"X" = "sku"\n"z" = "price"\n', "stock.csv.columns.toml")
+    member.write_file('"z" = "price"\n', "stock.csv.columns.toml")
     assert "one column must be mapped to the product name" in member.run_failing("stock", "import", path)
     member.write_file('"X" = "sku"\n"Y" = "title"\n"z" = "price"\n', "stock.csv.columns.toml")
     assert member.invoke("stock", "import", path).exit_code == 0
@@ -300,10 +307,10 @@ def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) ->
 
 @pytest.mark.parametrize("path", sorted(POS_EXPORT.parent.iterdir()), ids=lambda path: path.name)
 def test_every_format_can_be_imported(member: NodeCli, path: Path) -> None:
-    if path.name not in (POS_EXPORT.name, "shopify-inventory.csv", "quantities.csv"):
+    if path.name not in (POS_EXPORT.name, "shopify-inventory.csv", "shopify-available.csv", "quantities.csv"):
         report = member.run_json("stock", "import", str(path))
         assert report["invalid"] == 0
-        assert member.run_json("stock", "list")["total"] == report["listing_count"] > 0
+        assert member.run_json("stock", "list")["total"] in range(1, report["listing_count"] + 1)  # some only update
 
 
 def test_invalid_currency_is_rejected(member: NodeCli) -> None:

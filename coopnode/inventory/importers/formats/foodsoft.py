@@ -30,6 +30,6 @@ FORMAT = TableFormat(
     required=("available", "sku", "title", "attribute", "price", "deposit"),
     # These describe how the co-op orders from its supplier.
     harmless=r"Unit quantity|Unités par lot|Gebindegröße|(Group order|Billing|billed|members can|für Mitglieder) .*",
-    values={"available": {"x": "no", "ja": "yes", "nee": "no"}, "deposit": {r"0(?:[.,]0*)?": ""}},
+    values={"available": {"x": "no", "|ja": "yes", "nee": "no"}, "deposit": {r"0(?:[.,]0*)?": ""}},
     rules=RowRules(sku_parts=("title", "unit"), decimal=".,", tax_included=False),
 )

@@ -71,7 +71,7 @@ FORMAT = TableFormat(
         "type": "Product Type|type|detailed_type|Produktart|Produkttyp|Type d'article|Type de produit|Tipo prodotto",
         "tracked": "Track Inventory|is_storable|Bestand verfolgen|Suivre l'inventaire",
         "unit": "Unit of Measure|Unit|uom_id|uom_id/id|Mengeneinheit|Maßeinheit|Einheit"
-            "|Unité de mesure|Unité|Unità di misura",
+        "|Unité de mesure|Unité|Unità di misura",
         "gtin": "Barcode|Strichcode|Code.barres?|Codice a barre",
         "category": "Product Category(?:/Complete Name)?|categ_id|Produktkategorie|Catégorie d(?:e produits?|'article)",
         "active": "Active|Aktiv|Actif|Attivo",

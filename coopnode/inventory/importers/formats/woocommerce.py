@@ -152,7 +152,7 @@ FORMAT = _LocalizedFormat(
         "option_value": r"Attribute (\d+) value\(s\)",
     },
     required=("type", "sku", "title", "price", "published"),
-    harmless=r"attribute \d+ .*|tax status|low stock amount|featured|is featured\?",
+    harmless=r"\w+ \d+ .*|tax status|low stock amount|featured|is featured\?",
     values={
         "published": {"0|-1": "no"},
         "available": {"backorder": "yes", "0": "no"},

@@ -28,6 +28,7 @@ BREAD = ImportedListing(
         "unit": "KGM",
         "pack_milli": 1_000,
         "min_quantity": 2,
+        "quantity_step": 2,
         "brand": "Mill",
         "mpn": "R1",
         "gtin": "4006381333931",
@@ -67,8 +68,39 @@ def test_ubl_catalog_is_valid_against_schema(schema: etree.XMLSchema) -> None:
     catalog = etree.fromstring(export_text("ubl").encode())
     schema.assertValid(catalog)
     texts = [element.text for element in catalog.iter("{*}PriceAmount")]
-    assert texts == ["4.20", "3.90", "1000"]
+    assert texts == ["3.907", "3.6279", "1000"]  # 4.20 and 3.90 without 7.5 %
     assert [element.text for element in catalog.iter("{*}OrderableIndicator")] == ["true", "false", "true"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({"currency": "EUR", "tax_included": False}, "<g:price>11.90 EUR</g:price>"),
+        ({"currency": "EUR", "tax_included": False, "tax_category": "E"}, "<g:price>10.00 EUR</g:price>"),
+        ({"currency": "USD", "tax_included": False}, "<g:price>10.00 USD</g:price>"),
+        ({"currency": "CAD"}, "<g:price>8.40 CAD</g:price>"),
+        ({"currency": "USD"}, "<g:tax><g:country>US</g:country><g:rate>19</g:rate></g:tax>"),
+    ],
+)
+def test_google_price_includes_tax_where_required(fields: dict[str, object], expected: str) -> None:
+    broom = ImportedListing("N1", {"title": "Broom", "price_minor": 1_000, "tax_bp": 1_900} | fields)
+    assert expected in export_text("google", [broom])
+
+
+@pytest.mark.parametrize(
+    ("fields", "product_type", "quantity"),
+    [
+        ({"category": ["Food", "Bread"]}, "dfc-pt:bread", ("dfc-m:Piece", 1)),
+        ({"category": ["Getränke", "Säfte"], "unit": "GLL"}, "dfc-pt:fruit-juice", ("dfc-m:Litre", 3.785)),
+        ({"category": ["Sols"], "unit": "MTK", "pack_milli": 8_000}, None, ("dfc-m:Piece", 1)),
+    ],
+)
+def test_dfc_product_has_type_link_and_quantity(
+    fields: dict[str, object], product_type: str | None, quantity: tuple[str, float]
+) -> None:
+    product = json.loads(export_text("dfc", [ImportedListing("A", {"title": "a"} | fields)]))["@graph"][1]
+    assert (product.get("dfc-b:hasType"), product["dfc-b:URL"]) == (product_type, SHOP.listing_url("A"))
+    assert (product["dfc-b:hasQuantity"]["dfc-b:hasUnit"], product["dfc-b:hasQuantity"]["dfc-b:value"]) == quantity
 
 
 def test_empty_ubl_catalog_is_rejected() -> None:

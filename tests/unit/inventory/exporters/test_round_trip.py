@@ -11,11 +11,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.common.text import escape_csv_formula
+from coopnode.inventory.exporters.google_merchant import is_in_stock
 from coopnode.inventory.exporters.registry import FORMATS, ExportSeller
 from coopnode.inventory.importers import cell_escaping
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
 from coopnode.protocol.catalog import records
+from coopnode.protocol.orders.totals import compute_total
 from tests.support.members import HYPOTHESIS_SETTINGS
 
 SHOP = ExportSeller("Mill & Söhne", "ab" * 20, "http://mill.example", 1_800_000_000_000)
@@ -112,6 +114,49 @@ def test_export_round_trips(format_name: str, tmp_path: Path, products: list[Imp
         )
         == products
     )
+
+
+@st.composite
+def priced_listings(draw: st.DrawFn) -> dict[str, Any]:
+    optional: dict[str, st.SearchStrategy[Any]] = {
+        "tax_bp": st.sampled_from([0, 550, 700, 810, 1_900, 2_500, "887.5"]),
+        "tax_category": st.just("E"),
+        "tax_included": st.booleans(),
+        "base_quantity": st.sampled_from([3, 100]),
+        "price_tiers": st.integers(1, 10**6).map(lambda price_minor: [[10, price_minor]]),
+        "unit": st.sampled_from(["C62", "KGM", "MTK", "GLL", "XBX"]),
+        "pack_milli": st.sampled_from([500, 1_000, 6_000]),
+    }
+    required: dict[str, st.SearchStrategy[Any]] = {
+        "title": st.just("Bread"),
+        "price_minor": st.integers(1, 10**7),
+        "currency": st.sampled_from([*CURRENCIES, "USD"]),
+    }
+    listing = draw(st.fixed_dictionaries(required, optional=optional))
+    # Shops in the US advertise net prices, from which not every gross price can be recovered.
+    return listing | ({"tax_included": False} if listing["currency"] == "USD" else {})
+
+
+def compute_payment(listing: dict[str, Any], quantity: int) -> tuple[int, str]:
+    prices = [listing["price_minor"], *(price for bound, price in listing.get("price_tiers", ()) if bound <= quantity)]
+    return compute_total([(listing | {"unit_price_minor": prices[-1]}, quantity)], None).total_minor, listing[
+        "currency"
+    ]
+
+
+@pytest.mark.parametrize("format_name", FORMATS)
+@given(listing=priced_listings(), is_available=st.booleans())
+@HYPOTHESIS_SETTINGS
+def test_round_trip_keeps_what_the_buyer_pays(
+    format_name: str, tmp_path: Path, listing: dict[str, Any], is_available: bool
+) -> None:
+    product = ImportedListing("A", listing, (ImportedStockLevel(available=is_available),))
+    (imported,) = read_listings(export_to_file(format_name, [product], tmp_path), currency="CHF")
+    assert isinstance(imported, ImportedListing)
+    assert is_in_stock(imported) == is_available
+    assert compute_payment(imported.listing, 1) == compute_payment(listing, 1)
+    if format_name in ("csv", "ndjson", "ubl"):  # the others have only the price of one unit
+        assert compute_payment(imported.listing, 1_200) == compute_payment(listing, 1_200)
 
 
 def test_quotation_marks_survive_tsv_round_trip(tmp_path: Path) -> None:

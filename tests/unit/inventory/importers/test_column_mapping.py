@@ -16,7 +16,7 @@ from coopnode.inventory.importers.reader import (
     open_table,
     read_listings,
 )
-from tests.unit.inventory.importers.sample_files import EXAMPLES, write_file
+from tests.unit.inventory.importers.sample_files import EXAMPLES, summarize_offers, write_file
 
 POS_EXPORT = EXAMPLES / "till-export.csv"
 
@@ -71,6 +71,62 @@ def test_unknown_headers_are_mapped_by_cell_values(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.parametrize(
+    ("header", "cells", "expected"),
+    [
+        ("Purchase price;Selling price;Qty in store", "4.10;7.90;12", "- price quantity"),
+        ("Cost;RRP;Reorder level;Min qty;Case qty", "21;39.90;5;6;12", "- - - - -"),
+        ("Wholesale price;Compare at price;Retail;On order;On hand", "4.10;9.90;8;3;4", "- - price - quantity"),
+        ("EK netto;UVP;VK;Mindestbestand;Meldebestand;Bestand", "4,10;9,90;7,90;2;3;4", "- - price - - quantity"),
+        ("Einkaufspreis;Empf. Verkaufspreis;Lagerwert;Bestellmenge", "4,10;9,90;41,00;6", "- - - -"),
+        (
+            "Prix d'achat HT;Prix conseillé;Prix de vente TTC;Stock mini;Stock",
+            "4,10;9,90;7,90;2;4",
+            "- - price - quantity",
+        ),
+        ("Coût;Prix de revient;Qté min.;Seuil de réappro", "4,10;4,50;6;2", "- - - -"),
+        ("Preis netto;Preis brutto;MwSt-Satz", "10,00;11,90;19", "- price tax_percent"),
+        ("Price incl. VAT;Price per kg;VAT rate;Weight", "2.40;4.80;7;0.50", "price - tax_percent -"),
+        ("Regular price;Sale price;Status", "6.00;4.00;active", "price sale_price published"),
+        ("VK 1;VK 2;Bestand Laden;Bestand Lager", "7,90;6,90;1;2", "price? price? quantity? quantity?"),
+        ("Shelf;Variation Name;Sale price", "12;Small;4.00", "- variant_name price"),
+    ],
+)
+def test_only_selling_price_and_stock_are_suggested(tmp_path: Path, header: str, cells: str, expected: str) -> None:
+    path = write_file(tmp_path, "stock.csv", f"Item code;Item name;{header}\nC1;Olive oil;{cells}\n")
+    assert " ".join(field or "-" for field, _ in suggest_fields(path).values()) == f"sku title {expected}"
+
+
+def test_specific_code_is_preferred_to_id(tmp_path: Path) -> None:
+    path = write_file(tmp_path, "stock.csv", "ID,Item name,Stock code,SKU\nexport_1,Garden fork,GF-1,\n")
+    assert [field for field, _ in suggest_fields(path).values()] == ["", "title", "sku", ""]
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("Price (net)", "1000 EUR net"),
+        ("Preis zzgl. MwSt.", "1000 EUR net"),
+        ("Prix HT", "1000 EUR net"),
+        ("Price inc. VAT (£)", "1000 GBP gross"),
+        ("Bruttopreis CHF", "1000 CHF gross"),
+        ("Nettopreis/100", "1000 EUR/100 net"),
+        ("Prix au kg", "1000 EUR, 1 KGM"),
+        ("Price per 100 g", "1000 EUR, 100 GRM"),
+    ],
+)
+def test_name_of_price_column_is_read(tmp_path: Path, name: str, expected: str) -> None:
+    mapping = {"no": "sku", name.casefold(): "price"}
+    path = write_file(tmp_path, "stock.csv", f"No;{name}\nA;10.00\n")
+    assert summarize_offers(read_listings(path, lookup_mapping={frozenset(mapping): mapping}.get)) == {"A": expected}
+
+
+@pytest.mark.parametrize("name", ["retail", "VK1", "Ladenpreis", "Tarif"])
+def test_whole_number_price_under_another_name_is_not_skipped(tmp_path: Path, name: str) -> None:
+    with pytest.raises(UnreadableFileError, match=f"'{name}' in stock.csv may be the price"):
+        read_listings(write_file(tmp_path, "stock.csv", f"sku,name,{name},quantity\nR1,Chair,120,3\n"))
+
+
 def test_cell_values_override_implausible_header(tmp_path: Path) -> None:
     content = "nr;name;price\nA;Bread;ask us\nB;Salt;ask us\n"
     assert suggest_fields(write_file(tmp_path, "stock.csv", content))["price"][0] != "price"
@@ -86,7 +142,13 @@ def test_saved_mapping_is_applied_and_other_columns_skipped() -> None:
     apples, *_ = read_listings(POS_EXPORT, lookup_mapping=lambda columns: mapping if set(mapping) <= columns else None)
     assert apples == ImportedListing(
         "4711",
-        {"title": "Äpfel Boskoop, lose", "price_minor": 320, "currency": "EUR", "attributes": {"WGr": "Obst"}},
+        {
+            "title": "Äpfel Boskoop, lose",
+            "price_minor": 320,
+            "currency": "EUR",
+            "tax_included": True,
+            "attributes": {"WGr": "Obst"},
+        },
         (ImportedStockLevel(quantity_milli=120_500),),
     )
 
@@ -106,6 +168,7 @@ def test_missing_sku_is_derived_from_title() -> None:
     [
         ({"a": "sku"}, "one column must be mapped to the product name"),
         ({"a": "title", "b": "price", "c": "price"}, "two columns are mapped to 'Price': choose one of them"),
+        ({"a": "title", "b": "price?", "c": "price?"}, "several columns may be 'Price': choose one of them"),
         ({"a": "titel"}, "'titel' is not a known field"),
     ],
 )

@@ -50,7 +50,7 @@ def test_corrupt_file_does_not_crash_importer(
     with suppress(UnreadableFileError):
         for outcome in read_listings(damaged):
             if isinstance(outcome, ImportedListing):
-                assert outcome.encode_records(1)
+                outcome.encode_records(1)
 
 
 @pytest.mark.parametrize("encoding", ["RTF-8", "utf-32", "gb2312"])

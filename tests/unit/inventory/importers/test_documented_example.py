@@ -14,21 +14,21 @@ from coopnode.inventory.importers.reader import FORMATS
 from tests.unit.inventory.importers.sample_files import EXAMPLES, ROOT
 
 PAGE = (ROOT / "docs" / "development" / "integrations.md").read_text("utf-8")
-FORMATS_PAGE = (ROOT / "docs" / "sellers" / "products.md").read_text("utf-8")
+FORMATS_PAGE = (ROOT / "docs" / "sellers" / "file-formats.md").read_text("utf-8")
 
 
 def test_documented_importer_and_its_test_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     module, test, *_ = re.findall(r"^```python\n(.*?)^```", PAGE, re.S | re.M)
     tally = types.ModuleType("tally")
     exec(compile(module, "integrations.md", "exec"), tally.__dict__)
-    monkeypatch.setattr(import_reader, "FORMATS", {"tally": tally.FORMAT, **FORMATS})
+    monkeypatch.setattr(import_reader, "FORMATS", {"tally": tally.FORMAT.to_import_format(), **FORMATS})
     names: dict[str, Any] = {}
     exec(compile(test, "integrations.md", "exec"), names)
     names["test_reads_price_list"](tmp_path)
 
 
 def test_docs_list_every_format_and_example() -> None:
-    rows = re.findall(r"^\| `([a-z][a-z-]*)` \|.*\| (.*) \|$", FORMATS_PAGE, re.M)
+    rows = re.findall(r"^\| `([a-z][a-z-]*)` \|.*\| (.*) \|$", FORMATS_PAGE.partition("\n## ")[0], re.M)
     assert {name for name, _ in rows} == set(FORMATS)
     documented = {file for _, files in rows for file in re.findall(r"`([^`]+)`", files)}
     assert documented | {"till-export.csv"} == {path.name for path in EXAMPLES.iterdir()}

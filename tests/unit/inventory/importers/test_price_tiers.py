@@ -20,7 +20,10 @@ def build_tiers(*prices: tuple[int, str], currency: str = "EUR", base: str = "1"
     ("actual", "expected"),
     [
         (build_tiers((1, "4.20")), {"price_minor": 420}),
-        (build_tiers((1, "4.2"), (100, "3.9"), (10, "4")), {"price_minor": 420, "price_tiers": [[10, 400], [100, 390]]}),
+        (
+            build_tiers((1, "4.2"), (100, "3.9"), (10, "4")),
+            {"price_minor": 420, "price_tiers": [[10, 400], [100, 390]]},
+        ),
         (build_tiers((1, "4.20"), (1, "4.50")), {"price_minor": 420}),
         (build_tiers((1, "420"), currency="JPY"), {"price_minor": 420, "currency": "JPY"}),
         (build_tiers((1, "4.2"), base="100"), {"price_minor": 420, "base_quantity": 100}),

@@ -5,10 +5,12 @@ The files are licensed separately and kept outside the repository. The tests are
 
 from __future__ import annotations
 
+from datetime import date
 from typing import Any
 
 import pytest
 
+from coopnode.inventory.importers.models import DatedPrice
 from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, read_listings
 from tests.unit.inventory.importers.sample_files import SHARED
 
@@ -36,15 +38,12 @@ def test_bmecat_sample() -> None:
                 "tags": ["Notebook", "Hardware"],
                 "unit": "C62",
                 "pack_milli": 6_000,
-                "price_minor": 149950,
-                "currency": "EUR",
-                "price_tiers": [[100, 130090]],
                 "tax_bp": 1900,
-                "tax_included": False,
                 "image_urls": ["https://example.com/images/55-K-31.jpg"],
                 # The barcode has a wrong check digit, and the ECLASS code has no name.
                 "attributes": {"Netzspannung": "110, 220 V", "ECLASS-5.1": "19010203", "Barcode": "8712670911213"},
             },
+            dated_prices=(DatedPrice(149950, "EUR", date(2001, 1, 1), date(2001, 7, 31), False, 1, ((100, 130090),)),),
         )
     ]
 
@@ -63,6 +62,8 @@ def test_google_merchant_sample() -> None:
         "category": ["accessories", "watches"],
         "price_minor": 10529,
         "currency": "USD",
+        "tax_included": False,
+        "tax_bp": 725,
         "weight_g": 43,
         "variant_of": "dz1",
         "url": "http://www.example.com/shop?products=variants-apparel-upi&color=Black&size=44mm&country=US",
@@ -114,6 +115,7 @@ NET = {"tax_included": False, "unit": "EA"}
                 "SN-33": {
                     "title": "Brown sauce",
                     "price_minor": 150,
+                    "tax_included": False,
                     "currency": "EUR",
                     "unit": "C62",
                     "attributes": {"Barcode": "7400000001234"},

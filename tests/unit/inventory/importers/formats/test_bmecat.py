@@ -19,11 +19,11 @@ BOLT = {
     "category": ["Fasteners", "Hexagon bolts"],
     "tags": ["bolt", "screw"],
     "unit": "C62",
-    "pack_milli": 100_000,  # The price per piece is not a whole number of cents.
+    "base_quantity": 100,
     "price_minor": 895,
     "currency": "EUR",
-    "price_tiers": [[10, 749]],
-    "min_quantity": 2,
+    "price_tiers": [[1000, 749]],
+    "min_quantity": 200,
     "tax_bp": 1900,
     "tax_included": False,
     "image_urls": ["https://bolts.example/pictures/m8x40.jpg"],
@@ -35,7 +35,7 @@ BOLT = {
 @pytest.mark.parametrize("version", ["1.2", "2005"])
 def test_both_versions_import_the_same_listing(version: str) -> None:
     outcomes = read_example(f"bmecat-{version}.xml")
-    assert outcomes[0] == ImportedListing("HB-M8X40", BOLT)
+    assert outcomes[0] == ImportedListing("HB-M8X40", BOLT, dated_prices=())
     assert isinstance(outcomes[1], SkippedRow)
     assert str(outcomes[1].cause) == "marked as deleted in the catalog"
 
@@ -52,7 +52,7 @@ def import_modified_example(directory: Path, *replacements: tuple[str, str]) -> 
 def test_list_price_takes_precedence_over_customer_price(tmp_path: Path) -> None:
     assert import_modified_example(tmp_path, ('"net_list"', '"net_customer"'))["price_minor"] == 895
     gross = import_modified_example(tmp_path, ('price_type="nrp"', 'price_type="gros_list"'))
-    assert (gross["price_minor"], gross["tax_included"], "price_tiers" in gross) == (14, True, False)
+    assert (gross["price_minor"], gross["tax_included"], "price_tiers" in gross) == (1400, True, False)
 
 
 def test_content_unit_sets_pack_size(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ def test_invoice_line_with_sub_cent_price_is_imported() -> None:
                 "text": "Zinc plated.",
                 "gtin": "2300000055559",
                 "unit": "H87",
-                "pack_milli": 10_000,  # 3.5 cents each
+                "base_quantity": 10,  # 3.5 cents each
                 "price_minor": 35,
                 "currency": "EUR",
                 "tax_bp": 1900,

@@ -20,6 +20,7 @@ APPLES = ImportedListing(
         "price_minor": 480,
         "currency": "EUR",
         "tax_bp": 700,
+        "tax_included": True,
         "image_urls": ["https://farm.example/apples.jpg"],
     },
     (ImportedStockLevel(quantity_milli=80_000),),

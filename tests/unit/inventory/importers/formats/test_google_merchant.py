@@ -15,6 +15,7 @@ HONEY: dict[str, Any] = {
     "text": "Runny, from one valley.",
     "price_minor": 790,
     "currency": "EUR",
+    "tax_included": True,
     "gtin": "2300000022223",
     "url": "https://orchard.example/honey",
 }
@@ -41,6 +42,7 @@ def test_rss_feed_is_imported() -> None:
                 "weight_g": 750,
             },
             (ImportedStockLevel(available=True),),
+            dated_prices=(),
         )
     )
     assert shirt == ImportedListing(
@@ -49,19 +51,21 @@ def test_rss_feed_is_imported() -> None:
             "title": "Beekeeper's shirt",
             "price_minor": 3900,
             "currency": "EUR",
+            "tax_included": True,
             "variant_of": "SHIRT",
             "attributes": {"Colour": "White", "Size": "M", "Condition": "used"},
         },
         (ImportedStockLevel(available=False),),
+        dated_prices=(),
     )
 
 
 def test_atom_and_tsv_feeds_are_imported() -> None:
     assert read_example("google-merchant-atom.xml") == [
-        ImportedListing("HON-500", HONEY, (ImportedStockLevel(available=True),))
+        ImportedListing("HON-500", HONEY, (ImportedStockLevel(available=True),), dated_prices=())
     ]
     assert read_example("google-merchant.tsv") == [
-        ImportedListing("HON-500", HONEY | EXTRA_FIELDS, (ImportedStockLevel(available=True),))
+        ImportedListing("HON-500", HONEY | EXTRA_FIELDS, (ImportedStockLevel(available=True),), dated_prices=())
     ]
 
 

@@ -96,6 +96,7 @@ def test_french_headers(tmp_path: Path) -> None:
             "unit": "KGM",
             "category": ["Légumes"],
             "tax_bp": 550,
+            "tax_included": True,
         },
         (ImportedStockLevel(quantity_milli=12_500),),
     )
@@ -163,7 +164,7 @@ def test_price_uses_exponent_of_row_currency(tmp_path: Path) -> None:
         ("A,b,1,EUR,--1,", "quantity: '-1' is negative"),
         ("A,b,1,EUR,lots,", "quantity: 'lots' is not a number"),
         ("A,b,1,EUR,0.0001,", "quantity: .*more than three decimals"),
-        ("A,b,1,EUR,1,123", "gtin: '123' is not a valid GTIN"),
+        ("A,b,1,EUR,1,4.00638E+12", "gtin: .*was rounded by a spreadsheet"),
         (f"{'A' * 65},b,1,EUR,1,", "a SKU must be 1 to 64 bytes"),
         (f"A,{'x' * 501},1,EUR,1,", "the title is 501 bytes long"),
         ("A,bell \x07,1,EUR,1,", "control character"),
@@ -211,9 +212,7 @@ def test_quantity_only_table_updates_stock(tmp_path: Path) -> None:
         "row 3: has no SKU",
         "row 5: in stock: 'perhaps' is not a valid yes/no value",
     ]
-    with pytest.raises(
-        UnreadableFileError, match="no recognized header row"
-    ):  # Importing only quantities would drop the prices.
+    with pytest.raises(UnreadableFileError, match=r"'Article' in stock\.csv may be the product name"):
         import_csv(tmp_path, "Article;Référence;Prix TTC;Quantité\nPain;P1;3,50;7\n")
 
 

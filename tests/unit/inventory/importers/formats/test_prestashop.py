@@ -14,7 +14,13 @@ from coopnode.inventory.importers.reader import (
     UnreadableFileError,
     read_listings,
 )
-from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
+from tests.unit.inventory.importers.sample_files import (
+    EXAMPLES,
+    listings_by_sku,
+    read_example,
+    summarize_offers,
+    write_file,
+)
 
 
 def test_product_table_is_imported() -> None:
@@ -165,3 +171,16 @@ def test_only_undated_discount_is_applied(tmp_path: Path, discount: str, price_m
     (rake,) = read_listings(write_file(tmp_path, "products.csv", content))
     assert isinstance(rake, ImportedListing)
     assert rake.listing["price_minor"] == price_minor
+
+
+def test_values_may_be_separated_by_semicolons(tmp_path: Path) -> None:
+    with ZipFile(tmp_path / "shop.zip", "w") as archive:
+        archive.writestr("p.csv", "Product ID,Active (0/1),Name *,Price tax excluded,Reference #\n1,1,Apron,10,AP\n")
+        archive.writestr(
+            "c.csv",
+            "Product ID*,Attribute (Name:Type:Position)*,Value (Value:Position)*,Reference,Impact on price,Quantity\n"
+            "1,Colour:color:0; Size:select:1,Red:0; Large:1,AP-RL,2,3\n",
+        )
+    rows = list(read_listings(tmp_path / "shop.zip"))
+    assert summarize_offers(rows) == {"AP-RL": "1200 EUR net, stock 3"}
+    assert listings_by_sku(rows)["AP-RL"]["title"] == "Apron - Red, Large"

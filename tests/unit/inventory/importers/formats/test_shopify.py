@@ -135,7 +135,6 @@ def test_extra_rows_add_variants_and_images(tmp_path: Path, names: dict[str, str
     ("cells", "stock"),
     [
         ({"quantity": "4"}, ImportedStockLevel(available=True)),
-        ({"tracker": "shopify"}, ImportedStockLevel(available=True)),
         ({"tracker": "shopify", "quantity": "4"}, ImportedStockLevel(quantity_milli=4000)),
         ({"tracker": "shopify", "quantity": "0"}, ImportedStockLevel(quantity_milli=0)),
         ({"tracker": "shopify", "quantity": "-2", "policy": "deny"}, ImportedStockLevel(quantity_milli=0)),
@@ -154,8 +153,8 @@ def test_quantity_is_imported_only_if_tracked(
 @pytest.mark.parametrize(
     ("cells", "message"),
     [
-        ({"status": "draft"}, "status is 'draft'"),
-        ({"status": "archived"}, "status is 'archived'"),
+        ({"status": "draft"}, "not published"),
+        ({"status": "archived"}, "not published"),
         ({"published": "FALSE"}, "not published"),
     ],
 )

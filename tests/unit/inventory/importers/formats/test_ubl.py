@@ -31,6 +31,7 @@ def test_catalog_is_imported() -> None:
                 "attributes": {"Origin": "Our own fields", "UNSPSC": "50151513"},
             },
             (ImportedStockLevel(available=True),),
+            dated_prices=(),
         )
     ]
 

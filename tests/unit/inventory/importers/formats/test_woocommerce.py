@@ -12,6 +12,7 @@ from coopnode.inventory.importers.reader import (
     ImportedStockLevel,
     RowResult,
     SkippedRow,
+    WithdrawnRow,
     read_listings,
 )
 from tests.unit.inventory.importers import sample_files
@@ -81,6 +82,7 @@ def test_simple_product_is_imported(tmp_path: Path) -> None:
             "brand": "Tilia",
         },
         (ImportedStockLevel(quantity_milli=3000),),
+        dated_prices=(),
     )
 
 
@@ -109,6 +111,7 @@ def test_variation_inherits_from_parent_in_any_row_order(tmp_path: Path, parent_
             "variant_of": "TEE",
         },
         (ImportedStockLevel(available=True),),
+        dated_prices=(),
     )
 
 
@@ -149,9 +152,18 @@ def test_parent_stock_is_not_assigned_to_each_variation(tmp_path: Path) -> None:
     assert single_listing(outcomes[1:]).stock == (ImportedStockLevel(available=True),)
 
 
-def test_dated_sale_price_is_ignored(tmp_path: Path) -> None:
-    dated = build_row(id="1", sku="A", name="a", sale="5", to="2020-01-01")
-    assert single_listing(import_rows(tmp_path, dated)).listing["price_minor"] == 1000
+def test_dated_sale_price_becomes_a_sale(tmp_path: Path) -> None:
+    cells = {"from": "2020-01-01 0:00:00", "to": "2020-01-31"}
+    imported = single_listing(import_rows(tmp_path, build_row(id="1", sku="A", name="a", sale="5", **cells)))
+    (sale,) = imported.dated_prices or ()
+    assert (imported.listing["price_minor"], sale.price_minor, sale.is_sale) == (1000, 500, True)
+    assert (str(sale.valid_from), str(sale.valid_until)) == ("2020-01-01 00:00:00", "2020-01-31")
+
+
+@pytest.mark.parametrize(("price", "expected"), [("8.4034", (840, 1)), ("8.403", (840, 1)), ("0.0129", (129, 100))])
+def test_extra_decimals_are_rounded_unless_they_matter(tmp_path: Path, price: str, expected: tuple[int, int]) -> None:
+    listing = single_listing(import_rows(tmp_path, build_row(id="1", sku="A", name="a", price=price))).listing
+    assert (listing["price_minor"], listing.get("base_quantity", 1)) == expected
 
 
 @pytest.mark.parametrize(
@@ -177,7 +189,7 @@ def test_variations_of_unpublished_product_are_skipped(tmp_path: Path) -> None:
         build_row(id="1", type="variable", sku="P", name="p", published="0"),
         build_row(id="2", type="variation", sku="V", parent="P"),
     )
-    assert [type(outcome) for outcome in outcomes] == [SkippedRow, SkippedRow]
+    assert [type(outcome) for outcome in outcomes] == [WithdrawnRow, WithdrawnRow]
 
 
 @pytest.mark.parametrize(

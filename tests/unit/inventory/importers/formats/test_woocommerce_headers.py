@@ -54,6 +54,7 @@ def test_german_export_is_imported() -> None:
             "attributes": {"Größe": "500 g"},
         },
         (ImportedStockLevel(quantity_milli=20_000),),
+        dated_prices=(),
     )
     assert isinstance(large, ImportedListing)
     assert (large.listing["price_minor"], large.stock) == (590, (ImportedStockLevel(available=True),))
