@@ -7,8 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from coopnode.catalog import product_identity, unit_prices
-from coopnode.catalog.search import tokenizer
+from coopnode.catalog.product_matching import build_profile, match_products
 
 _PATH = Path(__file__).with_name("pairs.txt")
 _FIELDS = frozenset({"gtin", "mpn", "brand", "unit"})
@@ -25,7 +24,7 @@ class JudgedPair:
     @property
     def is_merged(self) -> bool:
         """Whether product grouping treats them as one product."""
-        return product_identity.is_same_product(_identity_keys(self.first), _identity_keys(self.second))
+        return match_products(build_profile(self.first), build_profile(self.second)) is not None
 
 
 def load_pairs() -> Iterator[JudgedPair]:
@@ -48,9 +47,3 @@ def _parse_listing(text: str) -> dict[str, Any]:
         else:
             listing.setdefault("attributes", {})[name] = value
     return listing
-
-
-def _identity_keys(listing: dict[str, Any]) -> product_identity.Fingerprints:
-    return product_identity.compute_fingerprints(
-        listing, tokenizer.fold_title(listing["title"]), unit_prices.get_listing_amount(listing)
-    )

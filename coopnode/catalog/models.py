@@ -124,6 +124,17 @@ class ProductHit:
 
 
 @dataclass(frozen=True, slots=True)
+class OfferComparison:
+    """All offers of one product, and the products that may be the same."""
+
+    reference: OfferHit
+    """The offer whose title, text and images describe the product."""
+    offers: tuple[OfferHit, ...]
+    similar: tuple[ProductHit, ...]
+    """The most likely first."""
+
+
+@dataclass(frozen=True, slots=True)
 class FacetCount:
     """The number of offers that would remain if a facet value were selected."""
 

@@ -148,6 +148,25 @@ class ProductSearchResponse(ApiResponse, frozen=True, kw_only=True):
     note: Annotated[str, describe_field("Human-readable note on the data source.")]
 
 
+VariantState = Literal["available", "sold_out", "missing"]
+
+
+class OptionValueSchema(ApiResponse, frozen=True, kw_only=True):
+    """One value of a variant option, such as the size M."""
+
+    value: Annotated[str, describe_field("Empty for variants that do not have this option.")]
+    state: Annotated[VariantState, describe_field("Of this value combined with the other selected values.")]
+    sku: Annotated[str, describe_field("That variant or, if it is missing, the closest one with this value.")]
+    is_selected: bool
+
+
+class VariantOptionSchema(ApiResponse, frozen=True, kw_only=True):
+    """A property in which the variants of a product differ."""
+
+    name: Annotated[str, describe_field("Empty if the variants differ only in their titles.")]
+    values: tuple[OptionValueSchema, ...]
+
+
 class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
     """All offers for one product."""
 

@@ -1,64 +1,132 @@
-"""Merge search results that are the same product, where only some offers have a GTIN (barcode number).
+"""Merge products that the index keeps apart, such as offers of which only some have a GTIN (barcode number).
 
-The index gives such offers different product IDs. They are merged only within one page of results, so an offer may
-still appear separately on another page. Does no I/O: the caller supplies each offer's product identifiers (see
-`product_identity`).
+Search results are merged only within one page, so an offer may still appear separately on another page. Does no I/O:
+the caller supplies the listings. `product_matching` decides about each pair.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import combinations
+from typing import Any
 
-from coopnode.catalog import product_identity
+from coopnode.catalog import product_identity, product_matching
 from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchResults
-from coopnode.catalog.product_identity import Fingerprints
+from coopnode.catalog.product_identity import ProductMatchKind
 
-FingerprintLookup = Callable[[OfferHit], Fingerprints]
+Listing = Mapping[str, Any]
+MAX_SIMILAR = 8
+_CODE_DIGITS = re.compile(r"\d\d+")
+_POSSIBLE_MODEL = re.compile(r"[^\W\d]-?\d[\w-]*\d|\d\d-?[^\W\d]+\d|\d[\d-]{5}")
 
 
 def merge_products(
-    results: SearchResults, grouping: ProductGrouping, get_fingerprints: FingerprintLookup
+    results: SearchResults, grouping: ProductGrouping, get_listing: Callable[[OfferHit], Listing | None]
 ) -> SearchResults:
     """Return a page of search results with duplicate products merged. *grouping* sets how strictly they must match."""
-    kinds = {product.match_kind for product in results.products} - {None}
-    if (
-        grouping is ProductGrouping.NONE or len(kinds) < 2
-    ):  # All results were identified in the same way, so there is nothing to merge.
+    if grouping is ProductGrouping.NONE:
         return results
-    fingerprints = {
-        product.product_id: select_fingerprints(get_fingerprints(product.offer), grouping)
+    listings = {
+        product.product_id: listing
         for product in results.products
-        if product.match_kind is not None
+        if product.match_kind is not None and (listing := get_listing(product.offer)) is not None
     }
-    merge_targets = product_identity.find_merge_targets(fingerprints)
+    targets = find_merge_targets(listings, grouping)
+    if not targets:
+        return results
     groups: dict[int, list[ProductHit]] = defaultdict(list)
     for product in results.products:
-        groups[merge_targets.get(product.product_id, product.product_id)].append(product)
+        groups[targets.get(product.product_id, product.product_id)].append(product)
     return replace(results, products=tuple(_merge_group(product_id, group) for product_id, group in groups.items()))
 
 
-def find_equivalent_products(
-    product_id: int, offer: OfferHit, others: Iterable[ProductHit], get_fingerprints: FingerprintLookup
-) -> list[int]:
-    """Return the IDs of the products in *others* that are the same product as *offer*."""
-    fingerprints = {product_id: get_fingerprints(offer)}
-    for product in others:
-        if product.product_id not in fingerprints:
-            fingerprints[product.product_id] = get_fingerprints(product.offer)
-    merge_targets = product_identity.find_merge_targets(fingerprints)
-    root = merge_targets.get(product_id, product_id)
-    return [
-        other_id
-        for other_id in fingerprints
-        if other_id != product_id and merge_targets.get(other_id, other_id) == root
+def find_merge_targets(
+    listings: Mapping[int, Listing], grouping: ProductGrouping = ProductGrouping.SIMILAR
+) -> dict[int, int]:
+    """Map the ID of each duplicate product to the ID of the one to merge it into, given a listing of each product.
+
+    Duplicates merge into the product with the more reliable identifier. A product that matches two others, which do not
+    match each other, stays unmerged: a title without a GTIN cannot say which of two GTINs it means.
+    """
+    pairs = _list_candidate_pairs(listings)
+    profiles = {key: product_matching.build_profile(listings[key]) for key in {key for pair in pairs for key in pair}}
+    kinds = {key: _get_strongest_kind(profile) for key, profile in profiles.items()}
+    matches = {key: {key} for key in profiles}
+    for first, second in pairs:
+        kind = product_matching.match_products(profiles[first], profiles[second])
+        if kind is not None and (grouping is ProductGrouping.SIMILAR or kind is not ProductMatchKind.TITLE):
+            matches[first].add(second)
+            matches[second].add(first)
+
+    def is_unambiguous(key: int) -> bool:
+        peers = {other for other in matches[key] if kinds[other] <= kinds[key]}
+        return all(peers <= matches[other] for other in peers)
+
+    targets = {}
+    for key, others in matches.items():
+        target = min(others, key=lambda other: (kinds[other], other))
+        if target != key and is_unambiguous(key) and is_unambiguous(target):
+            targets[key] = target
+    return {key: targets.get(target, target) for key, target in targets.items()}
+
+
+def choose_reference(offers: Sequence[tuple[bytes, Listing]], get_seniority: Callable[[bytes], int]) -> int:
+    """Return the index of the offer, given as (member ID, listing), whose text and images describe the product.
+
+    It has the title that most sellers use; among equals, the seller with the lowest *seniority* value wins. Nothing
+    that one seller can write or repeat counts, so copying a GTIN is not enough to deface a product.
+    """
+    sellers = Counter(title for _, title in {(member_id, listing["title"].casefold()) for member_id, listing in offers})
+    ranks = [(-sellers[listing["title"].casefold()], get_seniority(member_id)) for member_id, listing in offers]
+    return ranks.index(min(ranks))
+
+
+def select_similar(
+    offer: OfferHit, listing: Listing, candidates: Iterable[tuple[ProductHit, Listing]]
+) -> list[ProductHit]:
+    """Return the candidates that are similar to an offer, the most likely first, and one of each family of variants."""
+    profile = product_matching.build_profile(listing)
+    scored = [
+        (product_matching.score_similarity(profile, product_matching.build_profile(other)), hit, other)
+        for hit, other in candidates
     ]
+    families = {(offer.member_id, listing.get("variant_of", offer.sku))}
+    similar = []
+    for score, hit, other in sorted(scored, key=lambda entry: -entry[0]):
+        family = (hit.offer.member_id, other.get("variant_of", hit.offer.sku))
+        # One seller cannot fill the list with near copies.
+        seller_count = sum(member_id == hit.offer.member_id for member_id, _ in families)
+        if score >= product_matching.MIN_SIMILARITY and family not in families and seller_count < MAX_SIMILAR // 2:
+            families.add(family)
+            similar.append(hit)
+    return similar
 
 
-def select_fingerprints(fingerprints: Fingerprints, grouping: ProductGrouping) -> Fingerprints:
-    """Return a listing's (GTIN, MPN, title) fingerprints. The last is 0 if *grouping* does not match by title."""
-    return fingerprints if grouping is ProductGrouping.SIMILAR else (*fingerprints[:2], 0)
+def _list_candidate_pairs(listings: Mapping[int, Listing]) -> set[tuple[int, int]]:
+    """Return the pairs worth comparing. This runs for every search, and usually finds none without parsing a title."""
+    kinds = set(map(product_identity.get_match_kind, listings))
+    if kinds == {ProductMatchKind.GTIN}:
+        return set()
+    buckets: dict[object, list[int]] = defaultdict(list)
+    for key, listing in listings.items():
+        text = f"{listing['title']} {listing.get('mpn', '')}"
+        keys: set[object] = (
+            {digits for word in text.split() if _POSSIBLE_MODEL.search(word) for digits in _CODE_DIGITS.findall(word)}
+            if _POSSIBLE_MODEL.search(text)
+            else set()
+        )
+        if len(kinds) > 1:  # otherwise equal fingerprints already have one product ID
+            keys.update(filter(None, product_identity.compute_fingerprints(listing)[1:]))
+        for bucket in keys:
+            buckets[bucket].append(key)
+    return {pair for keys in buckets.values() for pair in combinations(keys, 2)}
+
+
+def _get_strongest_kind(profile: product_matching.ProductProfile) -> int:
+    return next((kind for kind, fingerprint in enumerate(profile.fingerprints) if fingerprint), len(ProductMatchKind))
 
 
 def _merge_group(product_id: int, group: Sequence[ProductHit]) -> ProductHit:

@@ -10,15 +10,15 @@ read-only and thread-safe.
 
 from __future__ import annotations
 
-import re
+import sys
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from coopnode.catalog import product_grouping, product_identity, unit_prices
-from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults
-from coopnode.catalog.search import tokenizer
+from coopnode.catalog import product_grouping, product_identity, product_matching
+from coopnode.catalog.models import OfferComparison, OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults
+from coopnode.catalog.product_grouping import Listing
 from coopnode.catalog.search.index import ListingHits
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
@@ -32,8 +32,8 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
-_MAX_SIMILAR_OFFERS = 50
-"""Number of offers with similar titles that are checked for being the same product."""
+_MAX_CANDIDATES = 30
+"""Results of each search for equal and similar products that are compared."""
 
 
 class SearchService:
@@ -54,7 +54,7 @@ class SearchService:
         results = self._indexer.index.search_products(query, self._build_ranking_context(tx, query))
         tx.catalogs.prefetch_listings((product.offer.member_id, product.offer.sku) for product in results.products)
         return (
-            product_grouping.merge_products(results, query.grouping, partial(_get_fingerprints, tx))
+            product_grouping.merge_products(results, query.grouping, partial(_get_identity, tx))
             if merge_equivalent
             else results
         )
@@ -67,31 +67,63 @@ class SearchService:
         With *merge_equivalent*, also include offers of the product that have another product ID, for example because
         they lack a GTIN. That is about ten times slower.
         """
-        query, index = query or SearchQuery(), self._indexer.index
-        ranking_context = self._build_ranking_context(tx, query)
-        offers = index.find_offers(product_id, query, ranking_context)
+        query = query or SearchQuery()
+        if merge_equivalent:
+            comparison = self.compare_offers(tx, product_id, query)
+            return () if comparison is None else comparison.offers
+        offers = self._indexer.index.find_offers(product_id, query, self._build_ranking_context(tx, query))
         tx.catalogs.prefetch_listings((offer.member_id, offer.sku) for offer in offers)
-        listing = _get_listing(tx, offers[0].member_id, offers[0].sku) if offers and merge_equivalent else None
-        if listing is None:
-            return offers
-        candidates: list[ProductHit] = []
-        # Search the title as written and without numbers, since 0.75 l may be listed as 750 ml elsewhere.
-        for title in dict.fromkeys(
-            " ".join(re.findall(pattern, listing["title"])) for pattern in (r"\w+", r"[^\W\d_]{3,}")
-        ):
-            title_query = SearchQuery(title, grouping=ProductGrouping.NONE, facets=False, limit=_MAX_SIMILAR_OFFERS)
-            candidates += (
-                index.search_products(title_query, self._build_ranking_context(tx, title_query)).products
-                if title
-                else ()
-            )
-        equivalent_ids = product_grouping.find_equivalent_products(
-            product_id, offers[0], candidates, partial(_get_fingerprints, tx)
+        return offers
+
+    def compare_offers(
+        self, tx: Transaction, product_id: int, query: SearchQuery, *, seller: bytes | None = None
+    ) -> OfferComparison | None:
+        """Return a product's offers and the similar products, or None if no offer passes the filters of *query*.
+
+        The offer of *seller*, if it has one, describes the product. An offer that has the product's code but
+        contradicts that description counts only as similar.
+        """
+        offers = self.find_offers(tx, product_id, query, merge_equivalent=False)
+        listings = {offer: listing for offer in offers if (listing := _get_identity(tx, offer)) is not None}
+        if not listings:
+            return None
+        preferred = [offer for offer in listings if offer.member_id == seller] or list(listings)
+        described = [(offer.member_id, listings[offer]) for offer in preferred]
+        reference = preferred[product_grouping.choose_reference(described, self._get_seniority)]
+        profile = product_matching.build_profile(listings[reference])
+        same, disputed = [], []
+        for offer, listing in listings.items():
+            if offer != reference and product_matching.is_contradictory(
+                profile, product_matching.build_profile(listing)
+            ):
+                disputed.append(ProductHit(offer, product_id, None, 1, None))
+            else:
+                same.append(offer)
+        candidates = self._find_candidates(tx, listings[reference])
+        candidates.pop(product_id, None)
+        targets = product_grouping.find_merge_targets(
+            {product_id: listings[reference]} | {key: listing for key, (_, listing) in candidates.items()}
         )
-        return (
-            *offers,
-            *(offer for other_id in equivalent_ids for offer in index.find_offers(other_id, query, ranking_context)),
-        )
+        for key in list(candidates):
+            if targets.get(key, key) == targets.get(product_id, product_id):
+                same += self.find_offers(tx, candidates.pop(key)[0].product_id, query, merge_equivalent=False)
+        similar = product_grouping.select_similar(reference, listings[reference], candidates.values())
+        return OfferComparison(reference, tuple(same), (*similar, *disputed)[: product_grouping.MAX_SIMILAR])
+
+    def _find_candidates(self, tx: Transaction, listing: Listing) -> dict[int, tuple[ProductHit, Listing]]:
+        """Search for products that may equal or resemble a listing, and return one offer of each by product ID."""
+        candidates = {}
+        for text in product_matching.list_search_texts(listing):
+            query = SearchQuery(text, grouping=ProductGrouping.NONE, facets=False, limit=_MAX_CANDIDATES)
+            for hit in self.search(tx, query).products:
+                if hit.product_id not in candidates and (other := _get_identity(tx, hit.offer)) is not None:
+                    candidates[hit.product_id] = (hit, other)
+        return candidates
+
+    def _get_seniority(self, member_id: bytes) -> int:
+        membership = self._context.membership
+        entry = None if membership is None else membership.roster.members.get(member_id)
+        return sys.maxsize if entry is None else entry.since_ms
 
     def load_visibility(self, tx: Transaction) -> CatalogVisibility:
         """Return what this site shows, to which all results are limited."""
@@ -129,14 +161,10 @@ def _build_exclusions(tx: Transaction, context: NodeContext) -> RankingContext:
     return RankingContext(hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings)
 
 
-def _get_fingerprints(tx: Transaction, offer: OfferHit) -> product_identity.Fingerprints:
-    """Return the identifiers that match an offer to a product (GTIN, MPN, title), or zeros if it was deleted."""
-    listing = _get_listing(tx, offer.member_id, offer.sku)
-    if listing is None:
-        return 0, 0, 0
-    return product_identity.compute_fingerprints(
-        listing, tokenizer.fold_title(listing["title"]), unit_prices.get_listing_amount(listing)
-    )
+def _get_identity(tx: Transaction, offer: OfferHit) -> Listing | None:
+    """Return the fields of an offer that identify its product, or None if it was deleted."""
+    value = tx.catalogs.get(StreamId(offer.member_id, STREAM_PUBLIC), LISTING, offer.sku.encode())
+    return None if value is None else product_identity.decode_identity(value)
 
 
 def _get_listing(tx: Transaction, member_id: bytes, sku: str) -> Mapping[str, Any] | None:

@@ -158,7 +158,7 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
     listing_hash = hash_listing(member_id, key)
     terms += _BUCKET_TERMS[get_bucket(listing_hash)]
     product_id = product_identity.compute_product_id(
-        title, amount, listing.gtin, listing.brand, listing.mpn, listing.attributes or {}, unit=listing.unit
+        listing.title, amount, listing.gtin, listing.brand, listing.mpn, listing.attributes or {}, unit=listing.unit
     )
     if product_id >= product_identity.MIN_HASHED_ID:
         terms += " " + product_term(product_id)

@@ -7,12 +7,12 @@ so what an import has set on a single variant, such as its weight or image, is k
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import count, permutations, product, takewhile
+from itertools import count, product, takewhile
 from typing import Any
 
+from coopnode.catalog.variants import MAX_OPTIONS, get_value_sort_key, split_title
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
@@ -27,8 +27,6 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.inventory import parse_stock_quantity
 
-MAX_OPTIONS = 3
-_SIZES = ("xxs", "xs", "s", "small", "m", "medium", "l", "large", "xl", "xxl", "2xl", "xxxl", "3xl", "4xl", "5xl")
 MAX_VARIANTS = 100
 """Limit on the variants that the editor generates."""
 MAX_IMAGES = 16
@@ -105,7 +103,7 @@ class ProductForm:
     @classmethod
     def from_listings(cls, item: InventoryItemDetails, variants: Sequence[InventoryItemDetails]) -> ProductForm:
         """Return the form for a saved product. The shared fields are those of *item*, one of its *variants*."""
-        title, names = _split_title(item.listing)
+        title, names = split_title(item.listing)
         attributes = {name: text for name, text in item.listing.get("attributes", {}).items() if name not in names}
         listing = item.listing | {"attributes": attributes}
         values = format_listing(listing) | {
@@ -131,7 +129,7 @@ class ProductForm:
             )
             for variant in variants
         ]
-        rows.sort(key=lambda row: [_get_value_sort_key(value) for value in row.values])
+        rows.sort(key=lambda row: [get_value_sort_key(value) for value in row.values])
         return cls(values, options, rows, _list_images(item.listing))
 
     @classmethod
@@ -318,18 +316,6 @@ def format_listing(listing: Json) -> dict[str, str]:
     }
 
 
-def _split_title(listing: Json) -> tuple[str, list[str]]:
-    """Return a variant's product name and option names, or the title and no names if it does not spell them out."""
-    attributes = listing.get("attributes", {})
-    for size in range(MAX_OPTIONS if "variant_of" in listing else 0, 0, -1):
-        candidates = [name for name, value in attributes.items() if value and value in listing["title"]]
-        for names in permutations(candidates, size):
-            suffix = " - " + ", ".join(attributes[name] for name in names)
-            if listing["title"].endswith(suffix):
-                return listing["title"].removesuffix(suffix), list(names)
-    return listing["title"], []
-
-
 def _is_variant(item: InventoryItemDetails, title: str, names: Sequence[str], currency: str) -> bool:
     values = filter(None, (item.listing.get("attributes", {}).get(name) for name in names))
     return item.title == f"{title} - {', '.join(values)}" and item.listing.get("currency", currency) == currency
@@ -368,11 +354,3 @@ def _validate(listing_fields: Json) -> None:
 
 def _omit_none(listing: Json) -> Json:
     return {name: value for name, value in listing.items() if value is not None}
-
-
-def _get_value_sort_key(value: str) -> tuple[int, list[str | float]]:
-    """Order clothing sizes from small to large, and numbers by value. The order of entry is not stored."""
-    text = value.casefold()
-    parts = re.split(r"([0-9]+(?:[.,][0-9]+)?)", text)  # numbers are at the odd positions
-    size = _SIZES.index(text) if text in _SIZES else len(_SIZES)
-    return size, [float(part.replace(",", ".")) if index % 2 else part for index, part in enumerate(parts)]

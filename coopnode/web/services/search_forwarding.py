@@ -11,13 +11,13 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from coopnode.catalog import product_grouping, product_identity, unit_prices
+from coopnode.catalog import product_grouping, product_identity
 from coopnode.catalog.models import ProductGrouping, SearchLocation, SearchQuery
 from coopnode.catalog.product_api_schemas import OfferFilterRequest, ProductSearchRequest
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.catalog.search import documents, tokenizer
+from coopnode.catalog.search import documents
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
@@ -127,21 +127,10 @@ async def fetch_remote_offers(
 
     def build(tx: Transaction) -> Json | None:
         catalog = CatalogReader(tx, node.context, cache)
-        candidates = [
-            (listing, _get_fingerprints(listing))
-            for listing in listing_service.format_forwarded_listings(catalog, forwarded)
-        ]
-        target_fingerprints = [
-            fingerprints for listing, fingerprints in candidates if str(_get_product_id(listing)) == product_id
-        ]
-        listings = [
-            listing
-            for listing, fingerprints in candidates
-            if any(product_identity.is_same_product(fingerprints, other) for other in target_fingerprints)
-        ]
-        listings = listings or [
-            listing for listing, _ in candidates if str(_get_product_id(listing)) == product_id
-        ]  # too little data to compare
+        candidates = listing_service.format_forwarded_listings(catalog, forwarded)
+        targets = product_grouping.find_merge_targets({_get_product_id(listing): listing for listing in candidates})
+        root = targets.get(int(product_id), int(product_id)) if product_id.isdecimal() else None
+        listings = [listing for listing in candidates if targets.get(key := _get_product_id(listing), key) == root]
         if not listings:
             return None
         offer_rows = [
@@ -189,12 +178,8 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
         )
         groups.setdefault(product_id if is_same else _get_tie_break_key(listing), []).append(listing)
     if grouping is not ProductGrouping.NONE:
-        merges = product_identity.find_merge_targets(
-            {
-                key: product_grouping.select_fingerprints(_get_fingerprints(first), grouping)
-                for key, (first, *_) in groups.items()
-            }
-        )
+        identified = {key: first for key, (first, *_) in groups.items() if key != _get_tie_break_key(first)}
+        merges = product_grouping.find_merge_targets(identified, grouping)
         for key, other in merges.items():
             groups[other] += groups.pop(key)
     return [
@@ -215,13 +200,7 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
 
 def _get_product_id(listing: Json) -> int:
     """Return the product ID that the search index would assign to a listing."""
-    return next(filter(None, _get_fingerprints(listing)), _get_tie_break_key(listing))
-
-
-def _get_fingerprints(listing: Json) -> product_identity.Fingerprints:
-    return product_identity.compute_fingerprints(
-        listing, tokenizer.fold_title(listing["title"]), unit_prices.get_listing_amount(listing)
-    )
+    return next(filter(None, product_identity.compute_fingerprints(listing)), _get_tie_break_key(listing))
 
 
 def _get_tie_break_key(listing: Json) -> int:
