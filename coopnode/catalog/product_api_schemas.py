@@ -48,6 +48,14 @@ class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
     ] = "relevance"
 
 
+class ProductRequest(OfferFilterRequest, frozen=True, kw_only=True):
+    """Parameters for the offers of one product."""
+
+    described_by: Annotated[
+        str, Meta(pattern="^([0-9a-f]{40})?$", description="Member ID of the seller whose offer is the reference.")
+    ] = ""
+
+
 class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
     """Product search parameters. All filters must match."""
 
@@ -167,11 +175,27 @@ class VariantOptionSchema(ApiResponse, frozen=True, kw_only=True):
     values: tuple[OptionValueSchema, ...]
 
 
-class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
-    """All offers for one product."""
+class RelatedProductSchema(ApiResponse, frozen=True, kw_only=True):
+    """Another product, represented by one listing."""
 
     id: ProductId
+    listing: ListingSchema
+
+
+class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
+    """All offers for one product. Options, variants and similar products are empty in upstream results."""
+
+    id: ProductId
+    title: Annotated[str, describe_field("From the reference offer, without the options of a variant.")]
     offers: tuple[OfferSchema, ...]
+    reference: Annotated[int, describe_field("Index in `offers` of the one that describes the product.")]
+    options: Annotated[tuple[VariantOptionSchema, ...], describe_field("Of the reference offer's variants.")] = ()
+    variants: Annotated[
+        tuple[RelatedProductSchema, ...], describe_field("The reference offer and its seller's other variants of it.")
+    ] = ()
+    similar: Annotated[
+        tuple[RelatedProductSchema, ...], describe_field("Products that may be the same, the most likely first.")
+    ] = ()
     coverage: CoverageSchema
     upstream: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
     note: Annotated[str, describe_field("Human-readable note on the data source.")]

@@ -17,7 +17,7 @@ from typing import Any
 from coopnode.catalog import product_identity, title_structure
 from coopnode.catalog.product_identity import Fingerprints, ProductMatchKind
 from coopnode.catalog.search import tokenizer
-from coopnode.catalog.title_structure import CODE, COUNT, NAME, NUMBER, QUALITY
+from coopnode.catalog.title_structure import CODE, COUNT, NAME, NUMBER, QUALITY, split_word_list
 from coopnode.common.units import BaseAmount
 
 MIN_SIMILARITY = -1.0
@@ -27,29 +27,9 @@ _WEIGHTS = (-4.9, 1.8, 3.7, -0.3, 2.4, 1.8, -1.8, -1.0, -0.9, -1.5, 0.6)
 _CONDITIONS = frozenset(
     ["damaged", "defective", "defekt", "gebraucht", "occasion", "refurbished", "remanufactured", "renewed", "used"]
 )
-_EDITIONS = _CONDITIONS | frozenset(
-    [
-        "academic",
-        "bundle",
-        "deluxe",
-        "kit",
-        "left",
-        "lite",
-        "max",
-        "mini",
-        "oem",
-        "plus",
-        "premium",
-        "pro",
-        "refill",
-        "replacement",
-        "right",
-        "set",
-        "spare",
-        "ultra",
-        "upgrade",
-        "xl",
-    ]
+_EDITIONS = _CONDITIONS | split_word_list(
+    """academic bundle deluxe kit left lite max mini oem plus premium pro refill replacement right set spare ultra
+    upgrade xl"""
 )
 """Words that make another product of the same model."""
 _MODEL_NUMBER = re.compile(r"(?=.*[a-z])(?=.*\d.*\d).{5,}|\d{6,}")
@@ -137,6 +117,12 @@ def is_similar(first: ProductProfile, second: ProductProfile) -> bool:
 def score_similarity(first: ProductProfile, second: ProductProfile) -> float:
     """Return the log odds that two listings are the same product."""
     return sum(map(mul, _WEIGHTS, _compute_features(first, second)))
+
+
+def is_worded_alike(first: ProductProfile, second: ProductProfile) -> bool:
+    """Return whether two listings have the same head noun and at least half of their words in common."""
+    shared = len(first.words & second.words)
+    return first.head_noun == second.head_noun and 2 * shared >= max(len(first.words), len(second.words))
 
 
 def is_contradictory(first: ProductProfile, second: ProductProfile) -> bool:

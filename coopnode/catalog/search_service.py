@@ -16,7 +16,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from coopnode.catalog import product_grouping, product_identity, product_matching
+from coopnode.catalog import product_grouping, product_identity, product_matching, variants
 from coopnode.catalog.models import OfferComparison, OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults
 from coopnode.catalog.product_grouping import Listing
 from coopnode.catalog.search.index import ListingHits
@@ -89,7 +89,7 @@ class SearchService:
             return None
         preferred = [offer for offer in listings if offer.member_id == seller] or list(listings)
         described = [(offer.member_id, listings[offer]) for offer in preferred]
-        reference = preferred[product_grouping.choose_reference(described, self._get_seniority)]
+        reference = preferred[product_grouping.choose_reference(described, partial(get_seniority, self._context))]
         profile = product_matching.build_profile(listings[reference])
         same, disputed = [], []
         for offer, listing in listings.items():
@@ -110,6 +110,15 @@ class SearchService:
         similar = product_grouping.select_similar(reference, listings[reference], candidates.values())
         return OfferComparison(reference, tuple(same), (*similar, *disputed)[: product_grouping.MAX_SIMILAR])
 
+    def list_variants(self, tx: Transaction, member_id: bytes, listing: Listing) -> list[str]:
+        """Return the SKUs in a listing's family of variants, which may include its own."""
+        if "variant_of" not in listing:
+            return []
+        text = variants.get_product_title(listing)
+        query = SearchQuery(text, seller=member_id, grouping=ProductGrouping.NONE, facets=False, limit=100)
+        offers = (product.offer for product in self.search(tx, query).products)
+        return [o.sku for o in offers if (_get_identity(tx, o) or {}).get("variant_of") == listing["variant_of"]]
+
     def _find_candidates(self, tx: Transaction, listing: Listing) -> dict[int, tuple[ProductHit, Listing]]:
         """Search for products that may equal or resemble a listing, and return one offer of each by product ID."""
         candidates = {}
@@ -119,11 +128,6 @@ class SearchService:
                 if hit.product_id not in candidates and (other := _get_identity(tx, hit.offer)) is not None:
                     candidates[hit.product_id] = (hit, other)
         return candidates
-
-    def _get_seniority(self, member_id: bytes) -> int:
-        membership = self._context.membership
-        entry = None if membership is None else membership.roster.members.get(member_id)
-        return sys.maxsize if entry is None else entry.since_ms
 
     def load_visibility(self, tx: Transaction) -> CatalogVisibility:
         """Return what this site shows, to which all results are limited."""
@@ -154,6 +158,12 @@ def search_listings(
 ) -> ListingHits:
     """Return the shown listings that match *text*, not grouped by product. Raises CorruptIndexError."""
     return indexer.search(text, limit, offset, _build_exclusions(tx, context))
+
+
+def get_seniority(context: NodeContext, member_id: bytes) -> int:
+    """Return when a member was admitted, in milliseconds. Unknown members come last."""
+    entry = None if context.membership is None else context.membership.roster.members.get(member_id)
+    return sys.maxsize if entry is None else entry.since_ms
 
 
 def _build_exclusions(tx: Transaction, context: NodeContext) -> RankingContext:

@@ -20,6 +20,12 @@ NAME, COLOR, MATERIAL, QUALITY, CODE, NUMBER, COUNT = "name", "color", "material
 """Kinds of terms. That of a measure is its unit, such as "mm"."""
 _RELATION, _FILLER = "relation", "filler"
 
+
+def split_word_list(text: str) -> frozenset[str]:
+    """Return the words of a list that is separated by white space."""
+    return frozenset(text.split())
+
+
 _TOKEN_PATTERN = re.compile(
     r"((?=\d)\d+[ -]?(?:pcs?|pieces?|pack|pk|ct|count|stk|stuck|er[ -]?pack)\b"
     r"|(?:pack of|lot de|(?<=, )(?:box|bag|set) of) \d+\b)"
@@ -58,57 +64,15 @@ _KINDS = {
     for word in words.split()
 }
 _SPELLINGS = {"grey": "gray", "colour": "color", "aluminium": "aluminum", "tyre": "tire", "tyres": "tire"}
-_NAMED_BY_COLOR = frozenset(
-    [
-        "wine",
-        "wein",
-        "tea",
-        "tee",
-        "pepper",
-        "chocolate",
-        "coffee",
-        "bean",
-        "rice",
-        "sugar",
-        "onion",
-        "bread",
-        "board",
-        "gold",
-    ]
+_NAMED_BY_COLOR = split_word_list(
+    """wine wein tea tee pepper chocolate coffee bean rice sugar onion bread board gold"""
 )
 """Nouns of whose name a preceding color is part: a red wine glass is not a red glass."""
-_COMPANY_WORDS = frozenset(
-    [
-        "ag",
-        "co",
-        "company",
-        "corp",
-        "corporation",
-        "electronics",
-        "gmbh",
-        "group",
-        "inc",
-        "international",
-        "kg",
-        "limited",
-        "llc",
-        "ltd",
-        "manufacturing",
-        "products",
-        "sa",
-        "sarl",
-        "sas",
-        "software",
-        "systems",
-        "tech",
-        "technologies",
-        "technology",
-        "the",
-    ]
+_COMPANY_WORDS = split_word_list(
+    """ag co company corp corporation electronics gmbh group inc international kg limited llc ltd manufacturing
+    products sa sarl sas software systems tech technologies technology the"""
 )
-_NO_BRANDS = frozenset(
-    ["generic", "generique", "na", "noname", "none", "nobrand", "ohne", "other", "sansmarque", "unbranded", "unknown"]
-)
+_NO_BRANDS = split_word_list("""generic generique na noname none nobrand ohne other sansmarque unbranded unknown""")
 _UMLAUT_SPELLINGS = re.compile("(?<=[aou])e")
 _get_group = itemgetter(0, 1)
 

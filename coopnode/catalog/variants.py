@@ -104,7 +104,7 @@ def _tabulate(selected: Listing, variants: Sequence[Listing]) -> tuple[list[str]
 def _label_by_title(variants: Sequence[Listing]) -> list[str]:
     """Return what sets each variant's title apart, with the SKU where that is not enough."""
     titles = [variant["title"].split() for variant in variants]
-    shared = len(commonprefix(titles))
+    shared = len(commonprefix(titles))  # noqa: RUF071 - not file paths
     labels = [" ".join(words[shared:]).lstrip("-–, ") or " ".join(words) for words in titles]
     return [
         label if labels.count(label) == 1 else f"{label} ({variant['sku']})"

@@ -118,7 +118,7 @@ def _drop_parents(paths: Sequence[CategoryPath]) -> tuple[CategoryPath, ...]:
 
 
 def _get_common_path(paths: Sequence[CategoryPath]) -> CategoryPath:
-    return paths[0] if len(paths) == 1 else tuple(commonprefix(paths))
+    return paths[0] if len(paths) == 1 else tuple(commonprefix(paths))  # noqa: RUF071 - not file paths
 
 
 @cache

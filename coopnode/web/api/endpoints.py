@@ -162,9 +162,9 @@ PRODUCTS = ApiEndpoint(
 PRODUCT = ApiEndpoint(
     "product",
     "/api/v1/products/{product_id}",
-    "List all offers for a product.",
+    "List a product's offers, variants and similar products.",
     product_api_schemas.ProductOffersResponse,
-    product_api_schemas.OfferFilterRequest,
+    product_api_schemas.ProductRequest,
     has_json_ld=True,
     requires_coop=False,
     can_return_404=True,

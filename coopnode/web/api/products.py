@@ -9,10 +9,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 
+import msgspec
 from aiohttp import web
 
-from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults, SearchSort
-from coopnode.catalog.product_api_schemas import OfferFilterRequest, ProductSearchRequest
+from coopnode.catalog import product_details, variants
+from coopnode.catalog.models import (
+    OfferComparison,
+    OfferHit,
+    ProductGrouping,
+    ProductHit,
+    SearchQuery,
+    SearchResults,
+    SearchSort,
+)
+from coopnode.catalog.product_api_schemas import OfferFilterRequest, ProductRequest, ProductSearchRequest
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search_service import SearchService
@@ -67,7 +77,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def get_product(request: web.Request) -> web.Response:
         """Return all offers of a product."""
-        params, product_id = parse_query(request, OfferFilterRequest), parse_product_id(request)
+        params, product_id = parse_query(request, ProductRequest), parse_product_id(request)
         query = SearchQuery(**_get_offer_filters(params))
         forwarded = (
             await search_forwarding.fetch_remote_offers(node, catalog_cache, str(product_id), params)
@@ -78,12 +88,15 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             return uncached_response(request, forwarded, to_json_ld)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            offers = get_search_service().find_offers(tx, product_id, query) if product_id < INVALID_PRODUCT_ID else ()
-            rows = [row for offer in offers if (row := _format_offer(catalog, offer)) is not None]
-            if not rows:
-                raise NotFoundError("This product is not currently available from any seller.")
+            service, seller = get_search_service(), bytes.fromhex(params.described_by)
+            comparison = (
+                service.compare_offers(tx, product_id, query, seller=seller)
+                if product_id < INVALID_PRODUCT_ID
+                else None
+            )
             origin = {"upstream": None, "note": listing_lookup.get_partial_replica_note(node, catalog)}
-            return {"id": str(product_id), "offers": rows, "coverage": catalog.get_coverage(), **origin}
+            product = _format_comparison(service, tx, catalog, comparison)
+            return {"id": str(product_id), **product, "coverage": catalog.get_coverage(), **origin}
 
         return await respond_from_snapshot(
             node,
@@ -190,6 +203,32 @@ def _get_offer_filters(params: OfferFilterRequest) -> Json:
         "in_stock": bool(params.in_stock),
         "sort": SearchSort(params.sort),
     }
+
+
+def _format_comparison(
+    service: SearchService, tx: Transaction, catalog: CatalogReader, comparison: OfferComparison | None
+) -> Json:
+    """Return a product's offers, variants and similar products. Raises NotFoundError if it has no offers."""
+    offers = () if comparison is None else comparison.offers
+    rows = {offer: row for offer in offers if (row := _format_offer(catalog, offer)) is not None}
+    if comparison is None or not rows:
+        raise NotFoundError("This product is not currently available from any seller.")
+    reference = comparison.reference if comparison.reference in rows else next(iter(rows))
+    listing = rows[reference]["listing"]
+    family = product_details.load_variants(service, tx, catalog, listing)
+    similar = (catalog.get_listing(hit.offer.member_id, hit.offer.sku) for hit in comparison.similar)
+    return {
+        "title": variants.get_product_title(listing),
+        "offers": list(rows.values()),
+        "reference": list(rows).index(reference),
+        "options": msgspec.to_builtins(variants.build_options(listing, family)),
+        "variants": list(map(_format_related, family)),
+        "similar": list(map(_format_related, filter(None, similar))),
+    }
+
+
+def _format_related(listing: Json) -> Json:
+    return {"id": str(product_details.get_product_id(listing)), "listing": listing}
 
 
 def _format_offer(catalog: CatalogReader, offer: OfferHit) -> Json | None:

@@ -15,7 +15,7 @@ from urllib.parse import quote, urlsplit
 
 from markupsafe import Markup, escape
 
-from coopnode.catalog import unit_prices
+from coopnode.catalog import unit_prices, variants
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, regions, units
@@ -416,6 +416,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "integer": count,
     "item_quantity": shopping_labels.format_item_quantity,
     "language_name": lambda code: dict(regions.list_languages()).get(code, code),
+    "product_title": variants.get_product_title,
     "listing_path": get_listing_path,
     "local_datetime": i18n.format_local_datetime,
     "map_url": get_map_url,

@@ -8,18 +8,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 
 from msgspec import structs
 
-from coopnode.catalog import product_grouping, product_identity
+from coopnode.catalog import product_grouping, product_identity, variants
 from coopnode.catalog.models import ProductGrouping, SearchLocation, SearchQuery
 from coopnode.catalog.product_api_schemas import OfferFilterRequest, ProductSearchRequest
+from coopnode.catalog.product_details import get_product_id
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search import documents
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
-from coopnode.catalog.search_service import SearchService
+from coopnode.catalog.search_service import SearchService, get_seniority
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
@@ -128,16 +130,19 @@ async def fetch_remote_offers(
     def build(tx: Transaction) -> Json | None:
         catalog = CatalogReader(tx, node.context, cache)
         candidates = listing_service.format_forwarded_listings(catalog, forwarded)
-        targets = product_grouping.find_merge_targets({_get_product_id(listing): listing for listing in candidates})
+        targets = product_grouping.find_merge_targets({get_product_id(listing): listing for listing in candidates})
         root = targets.get(int(product_id), int(product_id)) if product_id.isdecimal() else None
-        listings = [listing for listing in candidates if targets.get(key := _get_product_id(listing), key) == root]
+        listings = [listing for listing in candidates if targets.get(key := get_product_id(listing), key) == root]
         if not listings:
             return None
         offer_rows = [
             {"listing": listing, "distance_m": _get_distance_m(node, listing, params)} for listing in listings
         ]
         origin = listing_service.describe_origin(node, catalog, forwarded, single=False)
-        return {"id": product_id, "offers": offer_rows, "coverage": catalog.get_coverage(), **origin}
+        described = [(bytes.fromhex(listing["member"]), listing) for listing in listings]
+        reference = product_grouping.choose_reference(described, partial(get_seniority, node.context))
+        product = {"id": product_id, "title": variants.get_product_title(listings[reference]), "reference": reference}
+        return product | {"offers": offer_rows, "coverage": catalog.get_coverage(), **origin}
 
     return await node.read(build)
 
@@ -162,7 +167,9 @@ def to_products_request(query: SearchQuery) -> ProductSearchRequest:
 def _build_forwarded_query(params: OfferFilterRequest) -> dict[str, str | int]:
     """Return the query parameters for forwarding a search to another node, with facets and re-forwarding off."""
     fields = {name: value for name, value in structs.asdict(params).items() if value not in ("", None)}
-    return {name: value for name, value in fields.items() if name not in ("facets", "explain")} | {"local_only": 1}
+    return {name: value for name, value in fields.items() if name not in ("facets", "explain", "described_by")} | {
+        "local_only": 1
+    }
 
 
 def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: ProductSearchRequest) -> list[Json]:
@@ -170,7 +177,7 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
     grouping = ProductGrouping(params.grouping)
     groups: dict[int, list[Json]] = {}
     for listing in listings:
-        product_id = _get_product_id(listing)
+        product_id = get_product_id(listing)
         kind = product_identity.get_match_kind(product_id) if product_id != _get_tie_break_key(listing) else None
         is_same = kind is not None and (
             grouping is ProductGrouping.SIMILAR
@@ -186,7 +193,7 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
         {
             "listing": first,
             "distance_m": _get_distance_m(node, first, params),
-            "id": str(_get_product_id(first) if key == _get_tie_break_key(first) else key),
+            "id": str(get_product_id(first) if key == _get_tie_break_key(first) else key),
             "matched_by": product_identity.get_match_kind(key).name.lower()
             if key != _get_tie_break_key(first)
             else None,
@@ -196,11 +203,6 @@ def _group_into_products(node: NodeRuntime, listings: Sequence[Json], params: Pr
         }
         for key, (first, *others) in groups.items()
     ]
-
-
-def _get_product_id(listing: Json) -> int:
-    """Return the product ID that the search index would assign to a listing."""
-    return next(filter(None, product_identity.compute_fingerprints(listing)), _get_tie_break_key(listing))
 
 
 def _get_tie_break_key(listing: Json) -> int:

@@ -5,15 +5,23 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, partial
 from urllib.parse import urlencode
 
 from aiohttp import web
 
-from coopnode.catalog import shipping_terms
-from coopnode.catalog.models import FacetCount, ProductGrouping, SearchLocation, SearchQuery, SearchResults
+from coopnode.catalog import product_details, shipping_terms, variants
+from coopnode.catalog.models import (
+    FacetCount,
+    OfferComparison,
+    OfferHit,
+    ProductGrouping,
+    ProductHit,
+    SearchLocation,
+    SearchQuery,
+    SearchResults,
+)
 from coopnode.catalog.product_api_schemas import OfferFilterRequest
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
@@ -24,7 +32,6 @@ from coopnode.common.schemas import Json
 from coopnode.governance import brands
 from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
-from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.sales.cart import models as cart_models
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
@@ -129,7 +136,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
             def build_forwarded(tx: Transaction, catalog: CatalogReader) -> Json:
                 listings = [catalog.personalize(offer["listing"]) for offer in forwarded["offers"]]
-                return {"note": forwarded["note"], **_build_comparison(tx, catalog, listings, {})}
+                context = _build_comparison(tx, catalog, listings[forwarded["reference"]], listings, None)
+                return context | {"note": forwarded["note"]}
 
             return await render_page(node, catalog_cache, request, "shop/product.html", build_forwarded)
 
@@ -138,15 +146,20 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             product_id = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
             query = SearchQuery(near=location.to_location())
-            offers = get_search_service().find_offers(tx, product_id, query) if 0 <= product_id < 2**64 else ()
-            listings = _load_listings(catalog, ((offer.member_id, offer.sku) for offer in offers))
-            if not listings:
+            seller = request.query.get("described_by", "")
+            comparison = (
+                get_search_service().compare_offers(
+                    tx, product_id, query, seller=bytes.fromhex(seller) if is_member_id(seller) else None
+                )
+                if 0 <= product_id < 2**64
+                else None
+            )
+            listings = [] if comparison is None else _load_listings(catalog, comparison.offers)
+            if comparison is None or not listings:
                 raise NotFoundError("This product is no longer available.")
-            distances = {offer.member_id.hex(): offer.distance_m for offer in offers}
-            return {
-                "note": listing_service.get_partial_replica_note(node, catalog),
-                **_build_comparison(tx, catalog, listings, distances),
-            }
+            reference = (_load_listings(catalog, [comparison.reference]) or listings)[0]
+            context = _build_comparison(tx, catalog, reference, listings, comparison)
+            return context | {"note": listing_service.get_partial_replica_note(node, catalog)}
 
         return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=True)
 
@@ -166,8 +179,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 if forwarded
                 else listing_service.get_local_listing(catalog, member_id, sku)
             )
-            alternatives = find_alternative_offers(get_search_service(), tx, catalog, listing["member"], listing["sku"])
-            return _build_offer_context(tx, catalog, [listing, *alternatives], {}) | {
+            comparison = _compare_listing(get_search_service(), tx, listing)
+            alternatives = _load_alternatives(catalog, comparison, listing["member"])
+            return _build_offer_context(tx, catalog, [listing, *alternatives], comparison) | {
                 "listing": listing,
                 "is_comparison": False,
                 "note": "",
@@ -177,24 +191,31 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=forwarded is None)
 
     def _build_comparison(
-        tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
+        tx: Transaction, catalog: CatalogReader, reference: Json, offers: list[Json], comparison: OfferComparison | None
     ) -> Json:
-        """Return the context for comparing offers. The most detailed of the commonest title describes the product."""
-        seller_counts = Counter(title for title, _member in {(offer["title"], offer["member"]) for offer in offers})
-        return _build_offer_context(tx, catalog, sorted(offers, key=_price_sort_key), distances) | {
-            "listing": max(offers, key=lambda offer: (seller_counts[offer["title"]], _detail_score(offer))),
+        """Return the context for comparing the offers of a product, which *reference* describes."""
+        offers = sorted(offers, key=_price_sort_key)
+        featured = product_details.select_featured_offer(reference, offers)
+        offers.sort(key=lambda offer: offer != featured)
+        return _build_offer_context(tx, catalog, offers, comparison) | {
+            "listing": reference,
             "is_comparison": True,
             "via": "",
         }
 
     def _build_offer_context(
-        tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
+        tx: Transaction, catalog: CatalogReader, offers: list[Json], comparison: OfferComparison | None
     ) -> Json:
         """Return the context for buying the first of a product's offers and comparing it with the others."""
         offer, member_id = offers[0], bytes.fromhex(offers[0]["member"])
         holder_id = node.context.get_trading_names(tx).find_holder(offer.get("brand", ""), member_id)
+        hits, similar = ((), ()) if comparison is None else (comparison.offers, comparison.similar)
+        distances = {hit.member_id.hex(): hit.distance_m for hit in hits}
+        family = product_details.load_variants(get_search_service(), tx, catalog, offer)
         return {
             "offer": offer,
+            "variant_options": variants.build_options(offer, family),
+            "similar_products": _format_cards(catalog, similar),
             "other_offers": offers[1:],
             "seller": catalog.get_member(member_id),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
@@ -233,18 +254,18 @@ def find_alternative_offers(
     search_service: SearchService, tx: Transaction, catalog: CatalogReader, member: str, sku: str
 ) -> list[Json]:
     """Return other sellers' offers for the same product as this listing, cheapest first."""
-    if len(member) != 2 * MEMBER_ID_BYTES:
-        return []
-    query = SearchQuery(sku, seller=bytes.fromhex(member), grouping=ProductGrouping.NONE, facets=False, limit=5)
-    product = next(
-        (candidate for candidate in search_service.search(tx, query).products if candidate.offer.sku == sku), None
-    )
-    if product is None:
-        return []
-    offers = ((other.member_id, other.sku) for other in search_service.find_offers(tx, product.product_id))
-    return sorted(
-        (listing for listing in _load_listings(catalog, offers) if listing["member"] != member), key=_price_sort_key
-    )
+    listing = catalog.get_listing(bytes.fromhex(member), sku) if is_member_id(member) else None
+    return [] if listing is None else _load_alternatives(catalog, _compare_listing(search_service, tx, listing), member)
+
+
+def _compare_listing(search_service: SearchService, tx: Transaction, listing: Json) -> OfferComparison | None:
+    product_id, seller = product_details.get_product_id(listing), bytes.fromhex(listing["member"])
+    return search_service.compare_offers(tx, product_id, SearchQuery(), seller=seller)
+
+
+def _load_alternatives(catalog: CatalogReader, comparison: OfferComparison | None, member: str) -> list[Json]:
+    listings = _load_listings(catalog, () if comparison is None else comparison.offers)
+    return sorted((listing for listing in listings if listing["member"] != member), key=_price_sort_key)
 
 
 def filter_in_stock(listings: Iterable[Json]) -> list[Json]:
@@ -274,16 +295,22 @@ def format_products(catalog: CatalogReader, results: SearchResults, near: str = 
 
     `near`, the buyer's location, is added to each card's link.
     """
-    query_string = f"?{urlencode({'near': near})}" if near else ""
+    return _format_cards(catalog, results.products, near)
+
+
+def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: str = "") -> list[Json]:
+    near_parameter = f"&{urlencode({'near': near})}" if near else ""
     cards = []
-    for product in results.products:
+    for product in products:
         listing = catalog.get_listing(product.offer.member_id, product.offer.sku)
         if listing is not None:  # otherwise it was deleted after indexing
             cards.append(
                 listing
                 | {
+                    "title": variants.get_product_title(listing),
                     "offer_count": product.offer_count,
-                    "path": f"/product/{product.product_id}{query_string}",
+                    # The page must show what the card did, whatever other sellers write about the product.
+                    "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
                     "lowest_price_minor": product.min_price_minor,
                     "score_components": product.score_components,
                     "distance_m": product.offer.distance_m,
@@ -309,6 +336,7 @@ def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transac
     cards = [
         catalog.personalize(product["listing"])
         | {
+            "title": variants.get_product_title(product["listing"]),
             "offer_count": product["offer_count"],
             "path": f"/product/{product['id']}",
             "lowest_price_minor": None if product["lowest_price"] is None else product["lowest_price"]["minor"],
@@ -342,22 +370,16 @@ def _build_seller_map(
     return maps.layout_map(markers)
 
 
-def _load_listings(catalog: CatalogReader, keys: Iterable[tuple[bytes, str]]) -> list[Json]:
-    return [listing for key in keys if (listing := catalog.get_listing(*key)) is not None]
+def _load_listings(catalog: CatalogReader, offers: Iterable[OfferHit]) -> list[Json]:
+    return [listing for offer in offers if (listing := catalog.get_listing(offer.member_id, offer.sku)) is not None]
 
 
 def _price_sort_key(listing: Json) -> tuple[bool, bool, str, int]:
     """Sort available listings first, then by price including tax."""
-    stock, price = listing["stock"], listing["price"]
-    is_sold_out = bool(stock) and not stock[0]["available"]
+    price = listing["price"]
     return (
-        is_sold_out,
+        variants.is_sold_out(listing),
         price is None,
         "" if price is None else price["currency"],
         0 if price is None else get_gross_price_minor(listing),
     )
-
-
-def _detail_score(listing: Json) -> int:
-    """Score how detailed a listing's description is."""
-    return len(listing.get("text", "")) + 40 * len(listing.get("attributes", ()))
