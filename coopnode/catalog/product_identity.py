@@ -44,7 +44,7 @@ _MIN_TITLE_WORDS = 3
 """A title with fewer words and no size is too generic to identify a product."""
 _IN_STORE_PREFIXES = ("02", "04", "2")
 """GS1 prefixes of restricted circulation numbers, which every shop may assign to anything (GS1 General Specifications,
-2.1.11)."""
+2.1.11). Such a number identifies a product only together with the title's head noun."""
 _PLACEHOLDER_MPNS = frozenset(["doesnotapply", "na", "nichtzutreffend", "none", "null", "ohne", "standard", "unknown"])
 
 
@@ -91,7 +91,7 @@ def compute_product_id(
     """
     amount = _resolve_amount(title, amount, unit)
     return (
-        _fingerprint_gtin(gtin, amount)
+        _fingerprint_gtin(gtin, title, amount)
         or _fingerprint_mpn(brand, mpn, amount)
         or _fingerprint_title(title, brand, attributes, amount)
     )
@@ -110,7 +110,7 @@ def compute_fingerprints(listing: Mapping[str, Any]) -> Fingerprints:
     """Return a listing's fingerprints by GTIN, by brand and MPN, and by title. The first that is not 0 is its ID."""
     amount, brand = get_package_amount(listing), listing.get("brand", "")
     return (
-        _fingerprint_gtin(listing.get("gtin", ""), amount),
+        _fingerprint_gtin(listing.get("gtin", ""), listing["title"], amount),
         _fingerprint_mpn(brand, listing.get("mpn", ""), amount),
         _fingerprint_title(listing["title"], brand, listing.get("attributes", {}), amount),
     )
@@ -150,13 +150,15 @@ def _resolve_amount(title: str, amount: BaseAmount | None, unit: str) -> BaseAmo
     return amount
 
 
-def _fingerprint_gtin(gtin: str, amount: BaseAmount | None) -> int:
+def _fingerprint_gtin(gtin: str, title: str, amount: BaseAmount | None) -> int:
     if not gtin:
         return 0
     if not gtin.isdecimal():
         raise ValueError("a GTIN must contain only digits")
     if len(gtin) > 8 and gtin.zfill(14)[1:].startswith(_IN_STORE_PREFIXES):
-        return 0
+        terms = title_structure.parse_title(title)
+        nouns = [text for clause, kind, text in terms if not clause and kind == title_structure.NAME]
+        return _hash_fingerprint(f"{int(gtin)}/{amount}/{nouns[-1:]}", ProductMatchKind.GTIN)
     return (
         int(gtin) * _KIND_MODULUS
         if amount is None
