@@ -10,10 +10,13 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from hashlib import sha256
 from typing import Any, TypeVar
 
+from coopnode.catalog.categories.classifier import classify_listing
+from coopnode.catalog.categories.mappings import load_mappings
+from coopnode.catalog.categories.tree import Category, CategoryTree, build_tree
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.search.index import ListingHits
 from coopnode.catalog.unit_prices import format_listing_price
@@ -159,6 +162,20 @@ class CatalogReader:
     def is_personalized(self) -> bool:
         """Whether results include the logged-in member's special prices, which nobody else may see."""
         return self._apply_prices is not None
+
+    @cached_property
+    def categories(self) -> CategoryTree:
+        """The co-op's category tree."""
+        membership = self._context.membership
+        return build_tree({} if membership is None else membership.roster.policy)
+
+    def list_listing_categories(self, listing: Json) -> tuple[Category, ...]:
+        """Return the co-op's categories that a listing is in, from the top down."""
+        member = listing["member"]
+        mappings = self.get_or_compute(f"categories/{member}", lambda: load_mappings(self._tx, bytes.fromhex(member)))
+        own_path = tuple(listing.get("category", ()))
+        path = classify_listing(own_path, listing["title"], listing.get("language", ""), mappings)
+        return self.categories.list_ancestors(path)
 
     def personalize(self, listing: Json) -> Json:
         """Return a listing with the special prices, if any, that its seller grants to the logged-in member."""

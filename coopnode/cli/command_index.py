@@ -38,6 +38,7 @@ TOPICS = {
     },
     "Selling": {
         "stock": CommandEntry("inventory:inventory", "Manage your products and stock levels."),
+        "category": CommandEntry("category:category", "Map your categories onto the co-op's category tree."),
         "feed": CommandEntry("feed:feed", "Sync your products from a file, URL or web shop."),
         "order": CommandEntry("order:order", "Manage your sales and purchases."),
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),

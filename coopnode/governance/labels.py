@@ -8,6 +8,7 @@ from fractions import Fraction
 from functools import reduce
 from typing import Any
 
+from coopnode.catalog.categories.tree import Category, parse_parameter
 from coopnode.common import i18n
 from coopnode.common.branding import BRANDING_PARAMETER, read_branding
 from coopnode.common.confusables import clean_name
@@ -17,7 +18,13 @@ from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, TieSc
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule, parse_rule
-from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS, SECRECY_PREFIX, PolicyValue
+from coopnode.protocol.governance.parameters import (
+    CATEGORY_PREFIX,
+    CRITERION_PREFIX,
+    PARAMETERS,
+    SECRECY_PREFIX,
+    PolicyValue,
+)
 from coopnode.protocol.governance.polls import PollTally
 from coopnode.protocol.governance.tally import CountResult
 from coopnode.protocol.governance.tally.majority import HALF
@@ -103,6 +110,8 @@ def get_parameter_label(name: str) -> str:
         "decryption_ms": _("the time for decrypting a secret vote before it is held again"),
         "ballot_grace_ms": _("the grace period for ballots after closing"),
     }
+    if name.startswith(CATEGORY_PREFIX):
+        return _("the name of the category {category}", category=parse_parameter(name, "").id)
     if name in PARAMETERS and name.startswith(SECRECY_PREFIX):
         return _("secret ballots for '{decision}' decisions", decision=name.removeprefix(SECRECY_PREFIX))
     fallback = _(PARAMETERS[name].description) if name in PARAMETERS else name.removeprefix(CRITERION_PREFIX)
@@ -217,6 +226,13 @@ def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> Propo
     return ProposalEffectSchema(kind=fields["kind"], text=text, parameter=fields.get("name"), value=fields.get("value"))
 
 
+def _describe_category_change(category: Category) -> Phrase:
+    if not category.labels[0]:
+        return make_phrase("removes the category {category} and its subcategories", category=category.id)
+    labels = " / ".join(filter(None, category.labels))
+    return make_phrase("gives the category {category} the name {name}", category=category.id, name=labels)
+
+
 def _describe_payment(money: str, payee_id: bytes, purpose: str) -> Phrase:
     """Describe a payment to a member, without a purpose that only repeats their name."""
 
@@ -242,6 +258,8 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
                     "requires members to be '{criterion}': {question}", criterion=criterion, question=question
                 )
             return make_phrase("removes the seller criterion '{criterion}'", criterion=criterion)
+        case "set_parameter" if str(fields["name"]).startswith(CATEGORY_PREFIX):
+            return _describe_category_change(parse_parameter(fields["name"], str(fields["value"])))
         case "set_parameter":
             name = fields["name"]
             return make_phrase(

@@ -22,7 +22,7 @@ from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianE
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
 from coopnode.protocol.governance.charter import ELECTION, RULE_FIELDS
-from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
+from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.secret_ballots import secrecy
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -269,7 +269,7 @@ def parse_parameter_value(name: str, text: str) -> int | str:
     if name == BRANDING_PARAMETER:
         return parse_branding(text).to_policy_value()
     parameter = PARAMETERS.get(name)
-    if name.startswith(CRITERION_PREFIX) or (parameter is not None and parameter.choices):
+    if name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)) or (parameter is not None and parameter.choices):
         return text
     return parsing.parse_policy_value(name, text)
 

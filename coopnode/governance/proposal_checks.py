@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from typing import Any
 
+from coopnode.catalog.categories import tree
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.governance import labels, parsing
@@ -18,13 +19,14 @@ from coopnode.governance.procedure.schedule import format_moment
 from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.governance import effects, holds, member_effects, parameters
 from coopnode.protocol.governance.charter import RULE_BOUNDS, SECOND_MS
-from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS, PolicyValue
+from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, PolicyValue
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import TELLER_SEATS, CoopState
 from coopnode.protocol.treasury.journal import TREASURER_OFFICE
 
 CUSTOM_PREFIX = "custom_"
 """Marks a new parameter that the software does not interpret, which distinguishes it from a misspelled one."""
+_NEW_NAME_PREFIXES = (CATEGORY_PREFIX, CRITERION_PREFIX, CUSTOM_PREFIX)
 BUILT_IN_OFFICES = (effects.TELLERS_OFFICE, TREASURER_OFFICE, EDITOR, STEWARD)
 _MIN_OFFICE_SIMILARITY = 0.87
 """Catches "teller" and "tresurer" but allows "auditor"."""
@@ -33,7 +35,7 @@ _MIN_OFFICE_SIMILARITY = 0.87
 def check_parameter_name(state: CoopState, name: str) -> None:
     """Reject a policy parameter that does not exist, unless its prefix marks it as new."""
     names = [*PARAMETERS, *state.policy_entries]
-    if name in names or any(name.startswith(prefix) and name != prefix for prefix in (CRITERION_PREFIX, CUSTOM_PREFIX)):
+    if name in names or any(name.startswith(prefix) and name != prefix for prefix in _NEW_NAME_PREFIXES):
         return
     if matches := get_close_matches(name.lower(), [*names, *(known.removesuffix("_bp") for known in names)], n=1):
         raise InvalidInputError(
@@ -163,6 +165,8 @@ def _check_parameter_value(state: CoopState, name: str, value: PolicyValue) -> N
             "There is no criterion '{name}' to remove. To add it, enter its requirement.",
             name=name.removeprefix(CRITERION_PREFIX),
         )
+    if name.startswith(CATEGORY_PREFIX):
+        tree.check_change(tree.build_tree(state.policy), tree.parse_parameter(name, str(value)))
     if name == "teller_seats" and value not in TELLER_SEATS:
         raise InvalidInputError(
             "The number of tellers must be one of: {seats}.", seats=", ".join(map(str, TELLER_SEATS))

@@ -17,7 +17,7 @@ from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import VotingRuleSchema
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PARAMETERS
+from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 
@@ -37,7 +37,7 @@ def iter_warnings(
             actual=labels.format_duration(rule.window_ms),
         )
     name = effect.get("name")
-    if name is not None and name not in PARAMETERS and not name.startswith(CRITERION_PREFIX):
+    if name is not None and name not in PARAMETERS and not name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)):
         yield _("'{name}' is not a built-in parameter. Its value is recorded but has no automatic effect.", name=name)
     if (subject := _get_subject(effect)) is None:
         return

@@ -12,6 +12,7 @@ from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
 with lazy_imports():
     from coopnode.accounts import audit as audit_log
     from coopnode.accounts import users
+    from coopnode.catalog.categories import operations as category_operations
     from coopnode.catalog.places import gazetteer
     from coopnode.goal_rooms import calendar as room_calendar
     from coopnode.goal_rooms import export as room_export
@@ -62,6 +63,7 @@ _OPERATION_MODULES = {
     "backup": (node_operations,),
     "bank": (bank_operations,),
     "brand": (brands,),
+    "category": (category_operations,),
     "coop": (member_operations, founding, succession_operations, procedure_operations),
     "discount": (discount_operations,),
     "feed": (feed_operations,),

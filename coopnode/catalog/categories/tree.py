@@ -6,17 +6,21 @@ rename and remove categories but never move one, so a vote does not change what 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache, lru_cache
 from pathlib import Path
 
+from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.governance.parameters import CATEGORY_PREFIX
+
 CategoryPath = tuple[str, ...]
 """Category IDs from the root down. The empty path is the root."""
 LANGUAGES = ("en", "de", "fr")
-PARAMETER_PREFIX = "category_"
-"""Followed by a path joined with "_", the policy parameter that holds a category's labels; empty if it is removed."""
 LABEL_SEPARATOR = "|"
+MAX_DEPTH = 4
+_ID_PATTERN = re.compile("[a-z0-9]+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +92,7 @@ def get_default_tree() -> CategoryTree:
 
 def build_tree(policy: Mapping[str, int | str]) -> CategoryTree:
     """Return the tree that results from a co-op's policy parameters."""
-    changes = ((name, str(value)) for name, value in policy.items() if name.startswith(PARAMETER_PREFIX))
+    changes = ((name, str(value)) for name, value in policy.items() if name.startswith(CATEGORY_PREFIX))
     return _apply_changes(tuple(sorted(changes)))
 
 
@@ -97,14 +101,38 @@ def parse_category_id(text: str) -> CategoryPath:
     return tuple(filter(None, map(str.strip, text.replace(">", "/").split("/"))))
 
 
+def parse_parameter(name: str, value: str) -> Category:
+    """Return the category that a policy parameter defines. Its first label is empty if the parameter removes it."""
+    labels = tuple(label.strip() for label in value.split(LABEL_SEPARATOR))
+    return Category(tuple(name.removeprefix(CATEGORY_PREFIX).split("_")), labels)
+
+
+def check_change(tree: CategoryTree, change: Category) -> None:
+    """Raise InvalidInputError if a vote for a result of `parse_parameter` would not do what it says."""
+    if not _is_valid_path(change.path):
+        raise InvalidInputError(
+            "'{name}' is not a category ID. Use up to {limit} levels of lowercase letters and digits.",
+            name=change.id,
+            limit=MAX_DEPTH,
+        )
+    if len(change.labels) > len(LANGUAGES) or (any(change.labels) and not change.labels[0]):
+        raise InvalidInputError("Enter the category's name in English, and optionally in German and French.")
+    required = change.path[:-1] if change.labels[0] else change.path
+    if required and tree.get(required) is None:
+        raise InvalidInputError("The co-op has no category '{name}'.", name="/".join(required))
+
+
+def _is_valid_path(path: CategoryPath) -> bool:
+    return len(path) <= MAX_DEPTH and all(map(_ID_PATTERN.fullmatch, path))
+
+
 @lru_cache(maxsize=8)
 def _apply_changes(changes: tuple[tuple[str, str], ...]) -> CategoryTree:
     categories = {category.path: category for category in get_default_tree()}
     for name, value in changes:  # sorted by name, so parents come first
-        path = tuple(name.removeprefix(PARAMETER_PREFIX).split("_"))
-        labels = tuple(label.strip() for label in value.split(LABEL_SEPARATOR))
-        if not labels[0]:
-            categories.pop(path, None)
-        elif all(path):
-            categories[path] = Category(path, labels)
+        category = parse_parameter(name, value)
+        if not category.labels[0]:
+            categories.pop(category.path, None)
+        elif _is_valid_path(category.path):
+            categories[category.path] = category
     return CategoryTree(categories.values())

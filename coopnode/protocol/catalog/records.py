@@ -48,6 +48,7 @@ MEMBERS_ONLY_COLLECTIONS = frozenset(
     {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY, HIDDEN}
 )
 """Collections that only members may see, stored in a separate catalog (stream 1)."""
+CATEGORY = "category"
 PROFILE_KEY = b"self"
 """Key of a member's single profile record."""
 ALLERGENS = (
@@ -331,6 +332,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "url": validate_url,
         },
     ),
+    CATEGORY: ({"category": validation.array(_LABEL, 1, 8), "maps_to": validation.array(_LABEL, 1, 8)}, {}),
     LEGAL: ({"text": validation.text(1, MAX_LEGAL_PART_BYTES, multiline=True)}, {}),
     STOREFRONT: (
         {"name": _NAME},

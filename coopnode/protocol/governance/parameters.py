@@ -17,6 +17,8 @@ from coopnode.protocol.governance.charter import CHARTER, DAY_MS, NUMBER, ORDINA
 
 CRITERION_PREFIX = "criterion_"
 """Prefix of the parameters that define a membership criterion as a yes/no question."""
+CATEGORY_PREFIX = "category_"
+"""Followed by a path joined with "_", the parameter that holds a category's labels, or nothing to remove it."""
 SECRECY_PREFIX = "secret_"
 """Followed by a class of decision, the parameter that says whether its ballots are secret."""
 
@@ -233,6 +235,8 @@ def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: P
 
 def get_decision_class(name: str) -> str:
     """Return the class of decision that selects the voting rule for changing a policy parameter."""
+    if name.startswith(CATEGORY_PREFIX):
+        return ORDINARY
     parameter = PARAMETERS.get(name)
     return CHARTER if parameter is None else parameter.decision
 

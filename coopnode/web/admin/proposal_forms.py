@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from coopnode.catalog.categories import tree
 from coopnode.catalog.search import tokenizer
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, ParseError
@@ -38,7 +39,7 @@ from coopnode.governance.rpc_schemas import (
 from coopnode.governance.schemas import MembershipSchema, OfficeHolderSchema, PolicyParameterSchema, TellerSchema
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import charter
-from coopnode.protocol.governance.parameters import CRITERION_PREFIX
+from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, CURRENT_STATUSES, DORMANT, EXPELLED, LEFT
 from coopnode.web.rendering import filters
 
@@ -114,6 +115,7 @@ class ProposalForms:
                 self._recall_form(),
                 self._admission_form(),
                 self._criterion_form(),
+                self._category_form(),
                 self._suspension_form(),
                 self._expulsion_form(),
             ),
@@ -319,6 +321,34 @@ class ProposalForms:
                     _("For example local or organic. Saved in lowercase without accents or punctuation."),
                 ),
                 ProposalField("requirement", _("Requirement"), _("For example: Is most of it grown within 50 km?")),
+            ),
+        )
+
+    def _category_form(self) -> ProposalForm:
+        def parse(form: Form) -> ProposalQuestion:
+            path = tree.parse_category_id(form.get("category", "").lower())
+            if not path:
+                raise InvalidInputError("Enter the ID of a category, such as food/cheese.")
+            labels = tree.LABEL_SEPARATOR.join(form.get(f"label_{code}", "").strip() for code in tree.LANGUAGES)
+            effect = SetPolicyEffect(name=CATEGORY_PREFIX + "_".join(path), value=labels.rstrip(tree.LABEL_SEPARATOR))
+            return ProposalQuestion(effect)
+
+        return ProposalForm(
+            "category",
+            _("Change the categories"),
+            _("Adds, renames or removes a category in the tree that buyers browse."),
+            _("Add a category for cheese"),
+            charter.ORDINARY,
+            parse,
+            (
+                ProposalField(
+                    "category", _("Category ID"), _("As in the address of its page, for example food/cheese.")
+                ),
+                ProposalField(
+                    "label_en", _("Name in English"), _("Leave all names blank to remove it."), is_required=False
+                ),
+                ProposalField("label_de", _("Name in German"), is_required=False),
+                ProposalField("label_fr", _("Name in French"), is_required=False),
             ),
         )
 

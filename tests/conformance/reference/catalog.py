@@ -131,6 +131,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "weight_g": integer(0, 10**9),
         },
     ),
+    "category": (dict.fromkeys(("category", "maps_to"), array_of(1, 8, text_field(1, 100))), {}),
     "legal": ({"text": text_field(1, 16000, multiline=True)}, {}),
     "stock": ({"updated_at_ms": MS}, {"quantity_milli": integer(0, 10**15), "available": boolean}),
     "profile": (

@@ -105,7 +105,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
                 require(type(effect["value"]) is str, "out_of_range")
             require(name in state.policy or len(state.policy) < 256, "out_of_range")
             decision = NUMERIC_PARAMETERS[name][4] if name in NUMERIC_PARAMETERS else "charter"
-            decision = "ordinary" if name == "branding" else decision
+            decision = "ordinary" if name == "branding" or name.startswith("category_") else decision
         case "elect":
             candidates = effect["candidates"]
             require(len(candidates) == len(proposal["options"]) == len(set(candidates)), "out_of_range")

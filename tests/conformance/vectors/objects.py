@@ -1072,6 +1072,16 @@ def build_record_vectors() -> list[Vector]:
     for field in ("budget_minor", "currency"):
         incomplete = {name: item for name, item in help_request.items() if name != field}
         add_case(f"RFQ without {field}", "both or neither", "rfq", b"rye", incomplete, "record_value")
+    mapping = {"category": ["Vorrat", "Mühle"], "maps_to": ["food", "baking"]}
+    add_case("category mapping", "any key will do", "category", b"1", mapping)
+    add_case(
+        "category mapping, no target",
+        "a path is not empty",
+        "category",
+        b"1",
+        mapping | {"maps_to": []},
+        "record_value",
+    )
     add_case("legal text", "the first part", "legal", b"terms/de/0", {"text": "# AGB\nEs gilt"})
     add_case("legal text, empty", "a part has text", "legal", b"terms/de/0", {"text": ""}, "record_value")
     add_case("unknown collection", "kept and passed on", "menu", bytes(range(96)), {"x": 1})

@@ -109,6 +109,7 @@ const RECORD_SCHEMAS = {
     crossCheck: (fields) =>
       "price_minor" in fields === "currency" in fields && (!("price_tiers" in fields) || "price_minor" in fields),
   },
+  category: { required: { category: array(1, 8, text(1, 100)), maps_to: array(1, 8, text(1, 100)) }, optional: {} },
   legal: { required: { text: multilineText(1, 16000) }, optional: {} },
   stock: {
     required: { updated_at_ms: integer(0, MAX_MS) },

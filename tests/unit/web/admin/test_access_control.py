@@ -47,6 +47,7 @@ ACCESS = {
     "/admin/stock/bulk/set_stock": ("", "OMFCV"),
     "/admin/stock/import": ("OMCV", "OMCV"),
     "/admin/feeds": ("OMCV", "OMCV"),
+    "/admin/categories": (ALL, "OMCV"),
     "/admin/discounts": (ALL, "OMCV"),
     "/admin/storefront": ("", "OMCV"),
     "/admin/storefronts": (ALL, "OMCV"),

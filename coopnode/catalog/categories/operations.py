@@ -1,0 +1,103 @@
+"""Operations on the mapping of this member's own categories onto the co-op's tree."""
+
+from __future__ import annotations
+
+from difflib import get_close_matches
+from hashlib import sha256
+
+from coopnode.catalog.categories import classifier
+from coopnode.catalog.categories.classifier import CategoryMappings
+from coopnode.catalog.categories.mappings import MAX_MAPPINGS, decode_mappings
+from coopnode.catalog.categories.rpc_schemas import (
+    CategoryOverview,
+    CoopCategory,
+    ListCategories,
+    MapCategories,
+    OwnCategory,
+)
+from coopnode.catalog.categories.tree import CategoryPath, CategoryTree, build_tree, parse_category_id
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.protocol.catalog.records import CATEGORY
+from coopnode.storage import Transaction
+from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR
+
+MAX_OWN_CATEGORIES = 20_000
+
+
+def list_categories(tx: Transaction, context: NodeContext, request: ListCategories) -> CategoryOverview:
+    """Return the co-op's tree and this member's own categories, including unpublished changes."""
+    tree, mappings = _get_tree(context), _load_own_mappings(tx, context)
+
+    def describe(path: CategoryPath) -> CoopCategory | None:
+        ancestors = tree.list_ancestors(path)
+        labels = [category.get_label(request.language) for category in ancestors]
+        return CoopCategory(ancestors[-1].id, labels) if ancestors else None
+
+    own = [
+        OwnCategory(
+            CATEGORY_SEPARATOR.join(path),
+            "/".join(mappings.get(path, ())),
+            describe(classifier.classify_category(path, mappings)),
+        )
+        for path in sorted(_list_own_paths(tx) | mappings.keys())
+    ]
+    categories = list(filter(None, (describe(category.path) for category in tree)))
+    return CategoryOverview(get_publication_status(tx, context), categories, own)
+
+
+def map_categories(tx: Transaction, context: NodeContext, request: MapCategories) -> tuple[PublishResult, PostCommit]:
+    """Publish the choices that differ from the current ones. Nothing is saved if one of them is invalid."""
+    tree, mappings = _get_tree(context), dict(_load_own_mappings(tx, context))
+    known = {CATEGORY_SEPARATOR.join(path): path for path in _list_own_paths(tx) | mappings.keys()}
+    rows: list[tuple[str, bytes, Json | None]] = []
+    for name, category_id in request.choices.items():
+        path = known.get(name) or known.get(CATEGORY_SEPARATOR.join(map(str.strip, name.split(">"))))
+        if path is None:
+            raise NotFoundError("None of your products is in the category '{name}'.", name=truncate_input(name))
+        target = parse_category_id(category_id)
+        if target != mappings.get(path, ()):
+            _check_target(tree, target)
+            mappings[path] = target
+            key = sha256("\0".join(path).encode()).hexdigest()[:32].encode()
+            rows.append((CATEGORY, key, {"category": list(path), "maps_to": list(target)} if target else None))
+    if sum(map(bool, mappings.values())) > MAX_MAPPINGS:
+        raise InvalidInputError(
+            "You can map at most {limit} categories. Map their parent categories instead.", limit=MAX_MAPPINGS
+        )
+    post_commit = own_records.publish_records(tx, context, rows)
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def _check_target(tree: CategoryTree, path: CategoryPath) -> None:
+    if path and tree.get(path) is None:
+        category_id = truncate_input("/".join(path))
+        closest = get_close_matches(category_id, [category.id for category in tree], n=1, cutoff=0)
+        raise NotFoundError(
+            "The co-op has no category '{name}': did you mean {suggestion}?",
+            name=category_id,
+            suggestion="".join(closest),
+        )
+
+
+def _get_tree(context: NodeContext) -> CategoryTree:
+    return build_tree({} if context.membership is None else context.membership.roster.policy)
+
+
+def _load_own_mappings(tx: Transaction, context: NodeContext) -> CategoryMappings:
+    return decode_mappings(own_records.get_own_records(tx, context, CATEGORY).items())
+
+
+def _list_own_paths(tx: Transaction) -> set[tuple[str, ...]]:
+    """Return the categories of this member's products, and their parents."""
+    paths = (name.split(CATEGORY_SEPARATOR) for name in tx.inventory.list_categories(MAX_OWN_CATEGORIES))
+    return {tuple(path[:depth]) for path in paths for depth in range(1, len(path) + 1)}
+
+
+OPERATIONS = (query(ListCategories, list_categories), mutation(MapCategories, map_categories))

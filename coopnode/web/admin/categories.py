@@ -1,0 +1,66 @@
+"""Admin page for mapping the seller's own categories onto the co-op's tree."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import count, takewhile
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog.categories.rpc_schemas import ListCategories, MapCategories
+from coopnode.common import i18n
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.middleware.redirects import see_other
+
+PATH = "/admin/categories"
+ROWS_PER_PAGE = 25
+"""Each row repeats the whole tree in its drop-down list."""
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the category mapping routes."""
+
+    async def show_categories(request: web.Request) -> web.StreamResponse:
+        """List own categories, the unclear ones first. `q` filters by name, and `page` counts from 1."""
+        return await render(request, {}, FormErrors())
+
+    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
+        overview = await admin.node.execute(ListCategories(i18n.get_locale()))
+        text, page_text = request.query.get("q", "").strip(), request.query.get("page", "")
+        matches = [entry for entry in overview.own if text.casefold() in entry.name.casefold()]
+        matches.sort(key=lambda entry: entry.result is not None)
+        page_count = max(1, -(-len(matches) // ROWS_PER_PAGE))
+        page = min(max(int(page_text[:9]) if page_text.isdecimal() else 1, 1), page_count)
+        values = {
+            "rows": matches[(page - 1) * ROWS_PER_PAGE : page * ROWS_PER_PAGE],
+            "choices": [(category.id, " › ".join(category.labels)) for category in overview.tree],
+            "entered": _read_choices(form),
+            "unclear_count": sum(entry.result is None for entry in overview.own),
+            "filter_text": text,
+            "page_number": page,
+            "page_count": page_count,
+            "errors": errors,
+        }
+        return await admin.render_page(
+            request, "admin/categories.html", lambda *_: values, status=400 if errors else 200
+        )
+
+    async def save_mappings(request: web.Request, form: Form) -> web.StreamResponse:
+        """Save the choices of one page."""
+        errors = FormErrors()
+        with errors.catch():
+            await admin.node.execute(MapCategories(_read_choices(form)))
+            kept = {name: request.query[name] for name in ("q", "page") if request.query.get(name)}
+            return see_other(f"{PATH}?{urlencode(kept | {'done': 'saved'})}")
+        return await render(request, form, errors)
+
+    yield admin.page_route(PATH, show_categories, Permission.PRODUCTS_READ)
+    yield admin.form_route(PATH, save_mappings, Permission.PRODUCTS_WRITE)
+
+
+def _read_choices(form: Form) -> dict[str, str]:
+    rows = takewhile(lambda index: f"name{index}" in form, count())
+    return {form[f"name{index}"]: form.get(f"category{index}", "") for index in rows}
