@@ -24,7 +24,7 @@ async def site(tmp_path: Path) -> AsyncIterator[Site]:
     """Return Cora's node, and the IDs of the mill and of its imitator."""
     coop = LocalCoop(tmp_path)
     cora, mill, bert = coop.create("Cora", "Mill Co", "Bert")
-    flour: dict[str, Any] = {"gtin": "2050000000010", "currency": "EUR"}
+    flour: dict[str, Any] = {"gtin": "4006381333931", "currency": "EUR"}
     mill.publish_records([listing_record("a", "Rye flour", price_minor=300, text="Stone ground.", **flour)])
     names = [(PROFILE, PROFILE_KEY), (STOREFRONT, b"mill")]
     bert.publish_records(
