@@ -431,6 +431,7 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
         "reject_amendment",
         "receive",
         "request_return",
+        "withdraw",
         "dispute",
         "close_dispute",
         "report_payment",

@@ -42,7 +42,7 @@ PERMANENT_SMTP_CODES = range(500, 600)
 
 @dataclass(frozen=True, slots=True)
 class GuestRecipient:
-    """A guest who may be sent an email. Only `guest_email.address_to_guest` creates one."""
+    """A guest who may be sent an email. Only `guest_email` creates one."""
 
     address: str
     unsubscribe_url: str

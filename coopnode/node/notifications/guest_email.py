@@ -42,3 +42,14 @@ def address_to_guest(
         ]
     body = {"text": "\n\n".join(paragraphs) + f" {unsubscribe_url}", "event": notification.body["event"]}
     return replace(notification, body=body, subject=subject, recipient=GuestRecipient(address, unsubscribe_url))
+
+
+def address_receipt(
+    context: NodeContext, notification: OutgoingNotification, address: str, url: str
+) -> OutgoingNotification:
+    """Return the email that acknowledges a withdrawal. It needs no consent; see `email_consent.reserve_receipt`."""
+    subscription = email_consent.identify_subscription(context, b"", address)
+    block_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
+    notice = _("If you did not expect this, ignore this email. You can also block your address on this site:")
+    body = notification.body | {"text": f"{notification.body['text']}\n\n{notice} {block_url}"}
+    return replace(notification, body=body, recipient=GuestRecipient(address, block_url))

@@ -10,13 +10,14 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.node.notifications import goal_rooms, guest_email, moderation
+from coopnode.node.notifications import goal_rooms, guest_email, moderation, withdrawals
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.sales.guests import email_limits
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.sales.guests.email_limits import EmailTopic
+from coopnode.sales.legal.withdrawals import RECEIPT_EVENT_PREFIX
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
@@ -42,6 +43,8 @@ def get_due_notifications(
             notification = goal_rooms.build_notification(tx, context, notice, url)
         elif notice.side in moderation.REPORT_SCOPES:
             notification = moderation.build_report_notification(tx, context, notice, url)
+        elif notice.event_kind.startswith(RECEIPT_EVENT_PREFIX):
+            notification = withdrawals.build_receipt(tx, context, notice, url)
         elif notice.side == email_limits.NOTIFICATION_SCOPE:
             notification = _build_limit_notification(notice, url)
         elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:

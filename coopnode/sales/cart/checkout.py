@@ -28,7 +28,8 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.cart.pricing_inputs import SellerTerms, require_orderable
-from coopnode.sales.orders import buyer_automation
+from coopnode.sales.legal import withdrawals
+from coopnode.sales.orders import buyer_automation, loading
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
@@ -201,9 +202,17 @@ def submit_buyer_event(
     unseen. Raises NotFoundError or InvalidInputError.
     """
     row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
+    mailbox = MessageBox(tx, context)
+    if kind is OrderEventKind.WITHDRAW:
+        customer = loading.load_guest_details(
+            mailbox, row.thread_id, order_operations.load_order(mailbox, row.thread_id)
+        )
+        withdrawals.submit_withdrawal(
+            mailbox, row, customer.get("name", ""), customer.get("email", ""), fields.get("lines", ())
+        )
+        return None, mailbox.post_commit
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
-    mailbox = MessageBox(tx, context)
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
         placement = order_operations.load_order(mailbox, row.thread_id).placement

@@ -1,8 +1,8 @@
 """Double opt-in and unsubscribing for all email to guests.
 
 Anyone can type any address, so a guest's address gets one request for consent, without user-supplied text, and nothing
-else until its owner confirms. A *subscription* covers one checkout, one report, or one guest in one goal room. The
-notification scheduler enforces its state when it sends.
+else until its owner confirms, except the acknowledgment of a withdrawal. A *subscription* covers one checkout, one
+report, or one guest in one goal room. The notification scheduler enforces its state when it sends.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ CONSENT_REQUEST_EVENT = "email_opt_in"
 """The kind of notification that asks for consent."""
 MAX_REQUESTS_PER_DAY = 3
 """Limit on requests to one address, over all features."""
+MAX_EMAILS_PER_DAY = 8
+"""Limit on requests and acknowledgments of withdrawal together. The law requires the latter even without consent."""
 BLOCK_MS = 365 * DAY_MS
 """How long an address is not asked again after its owner has refused."""
 _KEY_BYTES = 16
@@ -67,6 +69,19 @@ def request_consent(
     if not is_limited and not table.is_blocked(address_key, now_ms):
         table.add(subscription_id, address_key, now_ms)
         tx.notifications.add(thread_id, scope, CONSENT_REQUEST_EVENT, now_ms, frozenset({DeliveryChannel.EMAIL}))
+
+
+def reserve_receipt(tx: Transaction, context: NodeContext, address: str) -> bool:
+    """Count an acknowledgment to an unconfirmed address. Return False if it is blocked or has had too many emails."""
+    table, now_ms = tx.email_subscriptions, context.env.now_ms()
+    address_key = identify_subscription(context, b"", address).address_key
+    if (
+        table.is_blocked(address_key, now_ms)
+        or table.count_requests(address_key, now_ms - DAY_MS) >= MAX_EMAILS_PER_DAY
+    ):
+        return False
+    table.record_request(address_key, context.env.random_bytes(_KEY_BYTES), now_ms)
+    return True
 
 
 def confirm_subscription(tx: Transaction, subscription: EmailSubscription) -> None:

@@ -40,6 +40,19 @@ class LegalTemplate(Struct):
     disclaimer: Message
 
 
+class WithdrawalView(Struct, kw_only=True):
+    """A consumer's statement of withdrawal from an order. `name` and `email` are empty once they are erased."""
+
+    message_id: str
+    submitted_at_ms: int
+    name: str
+    email: str
+    items: list[str]
+    """Such as "2 × Flour". Empty if it covers the whole order."""
+    is_acknowledged: bool
+    """Whether the buyer's node has taken on emailing the acknowledgment. If not, the seller has to."""
+
+
 class ListLegalTexts(RpcRequest[LegalTextList], tag="legal.list"):
     """List this member's legal texts."""
 

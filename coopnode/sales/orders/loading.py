@@ -34,11 +34,19 @@ def reduce_thread(thread: MessageThread) -> OrderState | None:
 
 def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[str, str]:
     """Return the email address and language tag that a guest of this node entered, unvalidated, or empty strings."""
-    order, price_limit = reduce_thread(mailbox.load_thread(thread_id)), mailbox.tx.orders.get_price_limit(thread_id)
+    order = reduce_thread(mailbox.load_thread(thread_id))
     if order is None:
         return "", ""
-    customer = ({} if price_limit is None else json.loads(price_limit.private)) | load_customer(mailbox, order)
-    return str(customer.get("email", "")), str((order.request or {}).get("language", ""))
+    return str(load_guest_details(mailbox, thread_id, order).get("email", "")), str(
+        (order.request or {}).get("language", "")
+    )
+
+
+def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> dict[str, Any]:
+    """Return the customer data that a guest of this node entered, even if it has not been sent to the seller yet."""
+    price_limit = mailbox.tx.orders.get_price_limit(thread_id)
+    entered: dict[str, Any] = {} if price_limit is None else json.loads(price_limit.private)
+    return entered | load_customer(mailbox, order)
 
 
 def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:

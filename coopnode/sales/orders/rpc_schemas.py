@@ -14,7 +14,7 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
-from coopnode.sales.legal.rpc_schemas import LegalTextVersion
+from coopnode.sales.legal.rpc_schemas import LegalTextVersion, WithdrawalView
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
 from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.schemas import (
@@ -251,6 +251,7 @@ class OrderView(Struct, kw_only=True):
     documents: list[DocumentRef]
     legal_texts: list[LegalTextVersion]
     """The versions of the seller's legal texts that apply to this order."""
+    withdrawals: list[WithdrawalView]
     dispute: str
     customer: CustomerDetails
     history: list[OrderEventView]

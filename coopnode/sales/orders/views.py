@@ -12,7 +12,7 @@ from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.common.money import format_minor
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import amendments, commissions, invoices, transitions
 from coopnode.protocol.orders.events import OrderEventKind
@@ -34,6 +34,7 @@ from coopnode.sales.amendments import views as amendment_views
 from coopnode.sales.guests import expiry
 from coopnode.sales.invoices import builder
 from coopnode.sales.legal import texts as legal_texts
+from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders import descriptions, handlers, loading
 from coopnode.sales.orders.rpc_schemas import (
     DocumentRef,
@@ -145,6 +146,7 @@ def build_order_view(
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
         documents=[DocumentRef(kind.value, number) for kind, number in builder.list_documents(order)],
         legal_texts=legal_texts.list_order_versions(order),
+        withdrawals=withdrawals.list_withdrawals(mailbox, order),
         dispute=_load_dispute(mailbox, order),
         customer=loading.load_customer_details(mailbox, order),
         history=[build_event_view(mailbox, event, order) for event in order.history],
@@ -217,15 +219,10 @@ def _load_dispute(mailbox: MessageBox, order: OrderState) -> str:
     return order.dispute and (loading.load_detached_text(mailbox, disputes[-1]) or order.dispute)
 
 
-def get_withdrawable_quantity(line: OrderLine) -> Quantity:
-    """Return the quantity of an accepted line that is neither canceled, returned nor to be returned."""
-    return decode_decimal(line.supplied - line.returned - line.returning)
-
-
 def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:
     kinds = transitions.get_allowed_events(side, order.status)
-    if not order.buyer[-1] or (order.number and not any(map(get_withdrawable_quantity, order.lines))):
-        kinds -= {OrderEventKind.WITHDRAW}  # members buy as businesses
+    if not withdrawals.can_withdraw(order):
+        kinds -= {OrderEventKind.WITHDRAW}
     if order.pending_amendment is None:
         kinds -= {OrderEventKind.ACCEPT_AMENDMENT, OrderEventKind.REJECT_AMENDMENT}
     return sorted(kind.value for kind in kinds)

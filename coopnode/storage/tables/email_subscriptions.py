@@ -32,8 +32,12 @@ class EmailSubscriptionTable:
             "INSERT OR REPLACE INTO email_subscriptions VALUES (?, ?, ?)",
             (subscription_id, address_key, EmailConsent.PENDING),
         )
+        self.record_request(address_key, subscription_id, now_ms)
+
+    def record_request(self, address_key: str, request_id: bytes, now_ms: int) -> None:
+        """Count an email to an address that has not been confirmed."""
         self._db.execute(
-            "INSERT OR REPLACE INTO email_consent_requests VALUES (?, ?, ?)", (address_key, subscription_id, now_ms)
+            "INSERT OR REPLACE INTO email_consent_requests VALUES (?, ?, ?)", (address_key, request_id, now_ms)
         )
 
     def get_consent(self, subscription_id: bytes | None) -> EmailConsent:

@@ -309,6 +309,11 @@ class OrderTable:
         )
         return [_parse_row(row) for row in rows]
 
+    def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
+        """Return the orders of this node's guests with an order number. Several sellers may have used it."""
+        rows = self._db.execute("SELECT * FROM orders WHERE side = 'guest' AND number = ? ORDER BY thread", (number,))
+        return [_parse_row(row) for row in rows]
+
     # Stock reservations
 
     def set_reservations(

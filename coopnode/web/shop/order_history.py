@@ -35,7 +35,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             checkouts = []
-            for token in _load_tokens(node, request):
+            for token in load_tokens(node, request):
                 with suppress(NotFoundError):  # erased or expired
                     orders = checkout.build_checkout_views(tx, node.context, catalog, token, guests_only=True)
                     placed_at_ms = checkout.list_checkout_orders(tx, token)[0].created_at_ms
@@ -59,10 +59,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
 def remember_checkout(node: NodeRuntime, request: web.Request, response: web.Response, access_token: str) -> None:
     """Add a guest's checkout to the browser's history. The request's path must be below `CART_PATH`."""
-    _save_tokens(node, request, response, list(dict.fromkeys([access_token, *_load_tokens(node, request)])))
+    _save_tokens(node, request, response, list(dict.fromkeys([access_token, *load_tokens(node, request)])))
 
 
-def _load_tokens(node: NodeRuntime, request: web.Request) -> list[str]:
+def load_tokens(node: NodeRuntime, request: web.Request) -> list[str]:
+    """Return the access tokens of the browser's checkouts. The request's path must be below `CART_PATH`."""
     cookie = request.cookies.get(get_orders_cookie_name(node.context.member_id), "")
     return [token for token in cookie.split(".")[:MAX_CHECKOUTS] if _ACCESS_TOKEN.fullmatch(token)]
 

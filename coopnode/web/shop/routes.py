@@ -29,6 +29,7 @@ from coopnode.web.shop import (
     reports,
     storefronts,
     trips,
+    withdrawals,
 )
 from coopnode.web.shop import checkout as checkout_page
 from coopnode.web.shop import shopping as shopping_pages
@@ -59,6 +60,7 @@ def create_routes(
     yield from cart.create_routes(node, cache, checkout)
     yield from checkout_page.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
+    yield from withdrawals.create_routes(node, cache)
     yield from order_history.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)
     yield from email_links.create_routes(node, cache)

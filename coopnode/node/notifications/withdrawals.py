@@ -1,0 +1,60 @@
+"""The email that acknowledges a consumer's withdrawal, with its content, date and time."""
+
+from __future__ import annotations
+
+import re
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.i18n import Message, _
+from coopnode.core.context import NodeContext
+from coopnode.node.notifications import guest_email
+from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.sales.legal import withdrawals
+from coopnode.sales.orders import loading
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import NotificationRow
+
+_NOT_A_NAME = re.compile(r"[\d/:@<>]|\.\w")
+"""The address may be a stranger's, so a "name" that could hold a link or a phone number is left out."""
+
+
+def build_receipt(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build the acknowledgment in the language of the order. Returns None if the guest's data has been erased."""
+    mailbox, message_id = MessageBox(tx, context), notice.event_kind.removeprefix(withdrawals.RECEIPT_EVENT_PREFIX)
+    order = loading.reduce_thread(mailbox.load_thread(notice.thread_id))
+    if order is None:
+        return None
+    tag = (order.request or {}).get("language", "")
+    with i18n.use_locale(i18n.find_supported_locale([tag.partition("-")[0].lower()]) or i18n.ENGLISH):
+        statement = next(
+            (row for row in withdrawals.list_withdrawals(mailbox, order) if row.message_id == message_id), None
+        )
+        if statement is None or not statement.email:
+            return None
+        seller = CatalogReader(tx, context).get_member_name(get_party_member_id(order.seller))
+        details = [
+            _("Seller: {name}", name=seller),
+            _("Order {number}", number=order.number or notice.thread_id.hex()[:8]),
+            *([] if _NOT_A_NAME.search(statement.name) else [_("Name: {name}", name=statement.name)]),
+            _("Items: {items}", items=", ".join(statement.items) or _("the whole order")),
+            Message("Submitted: {time:datetime}", time=statement.submitted_at_ms).translate(),
+        ]
+        paragraphs = [
+            _("We have received this statement and are passing it on to the seller:"),
+            _("I hereby withdraw from my contract of sale."),
+            "\n".join(details),
+            _(
+                "Keep this email as proof. Send back any goods that you receive, as the seller's withdrawal policy says."
+            ),
+        ]
+        notification = OutgoingNotification(
+            f"{notice.notification_id}.{message_id}",
+            {"text": "\n\n".join(paragraphs), "event": notice.event_kind},
+            _("Acknowledgment of your withdrawal from an order with {name}", name=seller),
+        )
+        return guest_email.address_receipt(context, notification, statement.email, url)

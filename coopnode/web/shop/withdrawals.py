@@ -1,0 +1,166 @@
+"""The online withdrawal function, in two steps: name the order, then confirm the statement.
+
+An order is named by its private link, or by its number and email address. The latter can be guessed more easily, so it
+reveals nothing about the goods, covers only the whole order, and is acknowledged only to the order's own address.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import Message
+from coopnode.common.money import parse_quantity_input
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.cart import checkout
+from coopnode.sales.legal import withdrawals
+from coopnode.sales.orders import loading
+from coopnode.sales.orders.operations import load_order, load_order_view
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.middleware import csrf
+from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.templates import CART_PATH, render_page
+from coopnode.web.shop.order_history import load_tokens
+
+PATH = f"{CART_PATH}/withdraw"
+"""Below the cart, where the browser sends its list of orders. The footer links to the shorter /withdraw."""
+MAX_LOOKUPS_PER_MINUTE = 6
+_NOT_FOUND = Message(
+    "No order with this number and email address was placed on this site. Use the link to your order, or the site "
+    "where you ordered. You can also withdraw by writing to the seller."
+)
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the routes of the withdrawal function."""
+    limiter = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE)
+
+    async def redirect(_request: web.Request) -> web.Response:
+        """Open the withdrawal function."""
+        return see_other(PATH)
+
+    async def show_orders(request: web.Request) -> web.Response:
+        """Offer this browser's orders, and a form to find another."""
+        return await render_lookup(request, {}, FormErrors())
+
+    async def render_lookup(
+        request: web.Request, form: Mapping[str, str], errors: FormErrors, status: int = 200
+    ) -> web.Response:
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            orders = []
+            for token in load_tokens(node, request):
+                with suppress(NotFoundError):  # erased or expired
+                    views = checkout.build_checkout_views(tx, node.context, catalog, token, guests_only=True)
+                    orders += [(token, view) for view in views if "withdraw" in view.allowed_actions]
+            return {"orders": orders, "form": form, "errors": errors}
+
+        return await render(request, "shop/withdrawal_lookup.html", build, status)
+
+    async def look_up(request: web.Request) -> web.Response:
+        """Find an order by number and email address. With `order`, also submit the statement."""
+        form, errors = await read_statement(request), FormErrors()
+        if limiter.acquire(get_client_key(request), node.context.env.monotonic_ms()).wait_ms:
+            errors[""] = Message("Too many actions. Wait a minute and try again.")
+            return await render_lookup(request, form, errors, 429)
+        number, email = form.get("number", "")[:100], form.get("email", "")
+        rows = await node.read(lambda tx: withdrawals.find_guest_orders(MessageBox(tx, node.context), number, email))
+        if "order" in form:
+            rows = [row for row in rows if row.thread_id.hex() == form["order"]]
+        if not rows:
+            return await render_lookup(request, form, FormErrors({"": _NOT_FOUND}), 404)
+        if "order" in form:
+            with errors.catch():
+                await submit(rows[0], form, [])
+        return await render_statement(request, rows, form, errors)
+
+    async def show_statement(request: web.Request) -> web.Response:
+        """Show the statement for the order of a private link, and the acknowledgments of earlier ones."""
+        row = await find_order(request)
+
+        def load_contact(tx: Transaction) -> dict[str, str]:
+            mailbox = MessageBox(tx, node.context)
+            customer = loading.load_guest_details(mailbox, row.thread_id, load_order(mailbox, row.thread_id))
+            return {name: str(customer.get(name, "")) for name in ("name", "email")}
+
+        return await render_statement(request, [row], await node.read(load_contact), FormErrors())
+
+    async def confirm_statement(request: web.Request) -> web.Response:
+        """Submit the statement for the order of a private link."""
+        form, errors, row = await read_statement(request), FormErrors(), await find_order(request)
+        with errors.catch():
+            await submit(row, form, _parse_lines(form))
+        return await render_statement(request, [row], form, errors) if errors else see_other(request.path)
+
+    async def submit(row: OrderRow, form: Mapping[str, str], lines: list[list[Any]]) -> None:
+        def send(tx: Transaction) -> tuple[None, PostCommit]:
+            mailbox = MessageBox(tx, node.context)
+            count = len(withdrawals.list_withdrawals(mailbox, load_order(mailbox, row.thread_id)))
+            if form.get("earlier") != str(count - 1):  # not the second click of a double click
+                withdrawals.submit_withdrawal(mailbox, row, form.get("name", ""), form.get("email", ""), lines)
+            return None, mailbox.post_commit
+
+        await node.run_action(send)
+
+    async def render_statement(
+        request: web.Request, rows: list[OrderRow], form: Mapping[str, str], errors: FormErrors
+    ) -> web.Response:
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            mailbox = MessageBox(tx, node.context)
+            return {
+                "orders": [load_order_view(mailbox, row.thread_id, OrderSide.BUYER) for row in rows],
+                "access_token": request.match_info.get("access_token", ""),
+                "can_email": bool(node.context.config.smtp_server),
+                "form": form,
+                "errors": errors,
+            }
+
+        return await render(request, "shop/withdrawal.html", build, 400 if errors else 200)
+
+    async def render(
+        request: web.Request, template: str, build: Callable[[Transaction, CatalogReader], Json], status: int
+    ) -> web.Response:
+        response = await render_page(node, cache, request, template, build, status=status)
+        response.headers.update({"Cache-Control": "no-store", "X-Robots-Tag": "noindex"})
+        return response
+
+    async def read_statement(request: web.Request) -> dict[str, str]:
+        csrf.check_origin(request, node.context.config.public_url)
+        return {name: " ".join(str(value).replace("\0", "").split()) for name, value in (await request.post()).items()}
+
+    async def find_order(request: web.Request) -> OrderRow:
+        access_token, order = request.match_info["access_token"], request.match_info["order"]
+        return await node.read(lambda tx: checkout.get_checkout_order(tx, access_token, order, guests_only=True))
+
+    yield web.get("/withdraw", redirect)
+    yield web.get(PATH, show_orders)
+    yield web.post(PATH, look_up)
+    yield web.get("/order/{access_token}/{order}/withdraw", show_statement)
+    yield web.post("/order/{access_token}/{order}/withdraw", confirm_statement)
+
+
+def _parse_lines(form: Mapping[str, str]) -> list[list[Any]]:
+    """Return the (line number, encoded quantity) that the form selects, or [] for the whole order."""
+    if form.get("scope") != "items":
+        return []
+    quantities = {
+        int(name.removeprefix("quantity")): parse_quantity_input(text)
+        for name, text in form.items()
+        if text and re.fullmatch("quantity[0-9]{1,3}", name)
+    }
+    if not any(quantities.values()):
+        raise InvalidInputError("Enter a quantity for at least one item, or choose the whole order.")
+    return [[line, encode_decimal(quantity)] for line, quantity in quantities.items() if quantity]
