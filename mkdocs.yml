@@ -54,6 +54,7 @@ nav:
       - sellers/payments.md
       - sellers/bank-statements.md
       - sellers/invoices.md
+      - sellers/legal.md
       - sellers/storefronts.md
   - Buyers:
       - buyers/ordering.md

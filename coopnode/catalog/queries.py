@@ -66,6 +66,12 @@ LISTING_FIELDS = (
     "image_urls",
     "images",
     "image_alts",
+    "manufacturer",
+    "responsible_person",
+    "safety_information",
+    "ingredients",
+    "allergens",
+    "allergen_traces",
 )
 """Listing fields that are returned unchanged. Price and currency are combined into `price`."""
 PROFILE_FIELDS = ("name", "text", "address", "country", "place", "phone", "email", "url", "languages", "opening_hours")

@@ -160,6 +160,12 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     tax_bp: Annotated[
         int | str | None, describe_field('Tax rate in basis points; a fraction is a string: "887.5".')
     ] = None
+    manufacturer: Annotated[str, describe_field("Name, postal address and email address or website.")] = ""
+    responsible_person: Annotated[str, describe_field("The same, for a manufacturer's representative in the EU.")] = ""
+    safety_information: str = ""
+    ingredients: str = ""
+    allergens: Annotated[tuple[str, ...], describe_field("Those that the seller has declared, such as gluten.")] = ()
+    allergen_traces: Annotated[tuple[str, ...], describe_field("Allergens that it may contain unintentionally.")] = ()
     tax_category: Annotated[str, describe_field("E: tax exempt. O: outside the scope of tax.")] = ""
     exemption_reason: Annotated[str, describe_field("Why no tax is charged.")] = ""
     tax_class: Annotated[str, describe_field("Selects the rate in the seller's table of rates by destination.")] = ""

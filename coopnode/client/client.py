@@ -37,6 +37,7 @@ from coopnode.goal_rooms.schemas import (
     RoomResponse,
 )
 from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.sales.legal.schemas import LegalTextsResponse
 from coopnode.sales.schemas import (
     CartEstimateRequest,
     CartEstimateResponse,
@@ -87,6 +88,10 @@ class ApiClient(HttpTransport):
     def get_member(self, member: str) -> MemberSchema:
         """Return one member."""
         return self.get(endpoints.MEMBER, member=member)
+
+    def get_legal_texts(self, member: str) -> LegalTextsResponse:
+        """Return a member's imprint, terms, privacy notice and withdrawal policy."""
+        return self.get(endpoints.LEGAL_TEXTS, member=member)
 
     def list_storefronts(self, member: str) -> StorefrontListResponse:
         """Return a member's storefronts (curated shop pages that can include other members' products)."""

@@ -92,6 +92,14 @@ class ListingFields(AdminInput, frozen=True, kw_only=True):
     quantity_step: int | str | UnsetType | None = UNSET
     weight_g: int | UnsetType | None = UNSET
     weight_tolerance_bp: int | UnsetType | None = UNSET
+    manufacturer: Annotated[str | None, describe_field("Name, postal and electronic address.")] | UnsetType = UNSET
+    responsible_person: (
+        Annotated[str | None, describe_field("The same, of a representative in the EU.")] | UnsetType
+    ) = UNSET
+    safety_information: str | UnsetType | None = UNSET
+    ingredients: str | UnsetType | None = UNSET
+    allergens: Annotated[list[str] | None, describe_field("Such as gluten, milk and nuts.")] | UnsetType = UNSET
+    allergen_traces: list[str] | UnsetType | None = UNSET
     language: str | UnsetType | None = UNSET
     url: str | UnsetType | None = UNSET
     image_urls: list[str] | UnsetType | None = UNSET

@@ -14,6 +14,7 @@ from msgspec import Meta, field
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, HexHash, MemberId, TimestampMs, describe_field
 from coopnode.protocol.decimals import Quantity
+from coopnode.sales.legal.schemas import LegalTextVersion
 from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentMethodName, PaymentOptionSchema
 from coopnode.shopping.schemas import LatLonText
 
@@ -408,6 +409,7 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     balance_due: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
     payment: OrderPaymentSchema
     shipments: tuple[ShipmentSchema, ...]
+    legal_texts: Annotated[tuple[LegalTextVersion, ...], describe_field("The seller's texts that apply to the order.")]
     history: tuple[OrderEventSchema, ...]
     pending_messages: tuple[PendingMessageSchema, ...]
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from coopnode.common import money
 from coopnode.common.errors import ParseError
+from coopnode.inventory.importers.allergens import parse_allergens
 from coopnode.inventory.importers.fields import parse_integer
 from coopnode.protocol.decimals import encode_decimal
 
@@ -32,6 +33,18 @@ class PricingField:
 
 def _parse_label(text: str, _currency: str, _decimal: str | None) -> str:
     return " ".join(text.split())
+
+
+def _parse_lines(text: str, _currency: str, _decimal: str | None) -> str:
+    return "\n".join(line.strip() for line in text.strip().splitlines())
+
+
+def _parse_allergens(text: str, _currency: str, _decimal: str | None) -> list[str] | None:
+    return parse_allergens(text) or None
+
+
+def _format_list(names: list[str], _currency: str) -> str:
+    return ", ".join(names)
 
 
 def _parse_count(text: str, _currency: str, decimal: str | None) -> int:
@@ -80,14 +93,21 @@ PRICING_FIELDS = {
     "tax_class": PricingField("tax_class", _parse_label),
     "tax_category": PricingField("tax_category", _parse_tax_category, _format_tax_category),
     "exemption_reason": PricingField("exemption_reason", _parse_label),
+    "manufacturer_contact": PricingField("manufacturer", _parse_lines),  # a "manufacturer" column holds the brand
+    "responsible_person": PricingField("responsible_person", _parse_lines),
+    "safety_information": PricingField("safety_information", _parse_lines),
+    "ingredients": PricingField("ingredients", _parse_lines),
+    "allergens": PricingField("allergens", _parse_allergens, _format_list),
+    "allergen_traces": PricingField("allergen_traces", _parse_allergens, _format_list),
 }
 """By the name of the CSV column and of the form field."""
 
 
 def parse_pricing_fields(values: Mapping[str, Any], currency: str) -> dict[str, Any]:
     """Return the listing fields for those of *values* that are pricing details and not empty. Raises ParseError."""
-    return {
+    parsed = {
         field.key: field.parse(values[name], currency, None)
         for name, field in PRICING_FIELDS.items()
         if values.get(name)
     }
+    return {key: value for key, value in parsed.items() if value is not None}

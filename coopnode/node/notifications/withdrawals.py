@@ -48,9 +48,7 @@ def build_receipt(
             _("We have received this statement and are passing it on to the seller:"),
             _("I hereby withdraw from my contract of sale."),
             "\n".join(details),
-            _(
-                "Keep this email as proof. Send back any goods that you receive, as the seller's withdrawal policy says."
-            ),
+            _("Keep this email as proof. The seller's withdrawal policy says how to return any goods."),
         ]
         notification = OutgoingNotification(
             f"{notice.notification_id}.{message_id}",

@@ -204,11 +204,13 @@ def submit_buyer_event(
     row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
     mailbox = MessageBox(tx, context)
     if kind is OrderEventKind.WITHDRAW:
+        if unknown := fields.keys() - {"lines"}:  # a typo must not turn into a withdrawal from the whole order
+            raise InvalidInputError("Invalid input: unknown field '{name}'.", name=min(unknown)[:40])
         customer = loading.load_guest_details(
             mailbox, row.thread_id, order_operations.load_order(mailbox, row.thread_id)
         )
         withdrawals.submit_withdrawal(
-            mailbox, row, customer.get("name", ""), customer.get("email", ""), fields.get("lines", ())
+            mailbox, row, customer.get("name", ""), customer.get("email", ""), fields.get("lines")
         )
         return None, mailbox.post_commit
     if kind not in order_operations.MANUAL_EVENTS:

@@ -86,7 +86,7 @@ def _describe_recipients(config: NodeConfig) -> list[PrivacyFact]:
         facts.append(PrivacyFact(Message("Route planning"), text))
     if config.replica != ReplicaMode.FULL:
         text = Message("Your search terms may be sent to another member's site, without your IP address.")
-        facts.append(PrivacyFact(Message("Search"), text))
+        facts.append(PrivacyFact(Message("Product search"), text))
     if host := urlsplit(config.hosting_url).hostname:
         text = Message("This site runs on another member's server, {host}.", host=host)
         facts.append(PrivacyFact(Message("Hosting"), text))

@@ -10,21 +10,7 @@ from msgspec import Struct
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
-
-
-class LegalTextVersion(Struct, frozen=True):
-    """Identifies one version of a legal text."""
-
-    kind: str
-    language: str
-    digest: str
-    """The SHA-256 of the text, in hex."""
-
-
-class LegalText(LegalTextVersion, frozen=True):
-    """A legal text in the markup of guides."""
-
-    text: str
+from coopnode.sales.legal.schemas import LegalText
 
 
 class LegalTextList(PublishResult):

@@ -25,7 +25,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_LEGAL_PART_BYTES, MAX_LEGAL_PARTS, STREAM_PUBLIC
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales.legal.rpc_schemas import LegalText, LegalTextVersion
+from coopnode.sales.legal.schemas import LegalText, LegalTextVersion
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 

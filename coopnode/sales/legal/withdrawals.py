@@ -57,7 +57,7 @@ def find_guest_orders(mailbox: MessageBox, number: str, email: str) -> list[Orde
 
 
 def submit_withdrawal(
-    mailbox: MessageBox, row: OrderRow, name: str, email: str, lines: Sequence[Sequence[Any]] = ()
+    mailbox: MessageBox, row: OrderRow, name: str, email: str, lines: Sequence[Sequence[Any]] | None = None
 ) -> None:
     """Send a guest's statement to the seller, and queue its acknowledgment to *email*, which may be empty.
 
@@ -79,7 +79,7 @@ def submit_withdrawal(
     if email and not is_email_address(email):
         message = Message("'{text}' is not a valid email address.", text=truncate_input(email))
         raise InvalidInputError(message).for_field("email")
-    body: dict[str, Any] = {"event": OrderEventKind.WITHDRAW.value} | ({"lines": lines} if lines else {})
+    body: dict[str, Any] = {"event": OrderEventKind.WITHDRAW.value} | ({"lines": lines} if lines is not None else {})
     private = {"name": name} | ({"email": email} if email else {})
     try:
         events.validate_private_fields(private)

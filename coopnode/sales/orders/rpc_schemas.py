@@ -14,7 +14,8 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
-from coopnode.sales.legal.rpc_schemas import LegalTextVersion, WithdrawalView
+from coopnode.sales.legal.rpc_schemas import WithdrawalView
+from coopnode.sales.legal.schemas import LegalTextVersion
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
 from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.schemas import (

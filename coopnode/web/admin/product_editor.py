@@ -18,6 +18,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
 from coopnode.inventory.rpc_schemas import GetProductVariants, SaveProduct
+from coopnode.protocol.catalog.records import ALLERGENS
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -120,6 +121,7 @@ class ProductEditor:
                 "form": {**product.values, "currency": currency, **(pending or {})},
                 "errors": errors,
                 "categories": list_categories(tx),
+                "allergens": ALLERGENS,
                 "listing": catalog.get_listing(self._node.context.member_id, sku) if sku else None,
                 "barcode_lookup": None,
                 "is_unsaved": False,

@@ -152,7 +152,9 @@ class ProductForm:
             for index in takewhile(lambda index: f"image{index}" in form, count())
         ]
         options = [get(f"option{option}") for option in range(MAX_OPTIONS)]
-        return cls({name: get(name) for name in _TEXT_FIELDS}, options, rows, images)
+        # Checkboxes arrive one per line. Unless they read as saved, they count as edited and overwrite all variants.
+        checked = {name: ", ".join(get(name).splitlines()) for name in ("allergens", "allergen_traces")}
+        return cls({name: get(name) for name in _TEXT_FIELDS} | checked, options, rows, images)
 
     def add_option_values(self, entered: Sequence[str], errors: FormErrors) -> None:
         """Add a variant for each new combination. *entered* has comma-separated values for each option."""

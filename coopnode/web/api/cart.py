@@ -13,11 +13,14 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.legal.schemas import LegalTextsResponse
+from coopnode.sales.legal.texts import load_texts
 from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.sales.schemas import (
     BuyerOrderSchema,
@@ -60,6 +63,17 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
         def build(tx: Transaction) -> CartEstimateResponse:
             return checkout.estimate_cart(tx, CatalogReader(tx, node.context, cache), cart, location)
+
+        return no_store_json_response(await node.read(build))
+
+    async def get_legal_texts(request: web.Request) -> web.Response:
+        """Return a member's legal texts."""
+        catalog.require_coop(node)
+        member_id = parse_member_id(request.match_info["member"])
+
+        def build(tx: Transaction) -> LegalTextsResponse:
+            CatalogReader(tx, node.context, cache).require_shown_member(member_id)
+            return LegalTextsResponse(texts=tuple(load_texts(tx, node.context, member_id)))
 
         return no_store_json_response(await node.read(build))
 
@@ -112,6 +126,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         return no_store_json_response(CheckoutResponse(access_token=access_token, status_url=status_url, orders=orders))
 
     yield from bind_operation(endpoints.CART_ESTIMATE, estimate_cart)
+    yield from bind_operation(endpoints.LEGAL_TEXTS, get_legal_texts)
     yield from bind_operation(endpoints.CHECKOUT, place_orders)
     yield from bind_operation(endpoints.CHECKOUT_ORDERS, get_orders)
     yield from bind_operation(endpoints.ORDER_EVENT, post_order_event)

@@ -28,6 +28,7 @@ from coopnode.common.schemas import (
 from coopnode.goal_rooms import schemas as room_schemas
 from coopnode.governance import schemas as governance_schemas
 from coopnode.sales import schemas as sales_schemas
+from coopnode.sales.legal import schemas as legal_schemas
 from coopnode.sales.storefronts import schemas as storefront_schemas
 from coopnode.shopping import schemas as shopping_schemas
 
@@ -316,6 +317,13 @@ MEMBER = ApiEndpoint(
     "Get a member.",
     catalog_schemas.MemberDetailResponse,
     has_json_ld=True,
+    can_return_404=True,
+)
+LEGAL_TEXTS = ApiEndpoint(
+    "legal_texts",
+    "/api/v1/members/{member}/legal",
+    "Get a member's imprint, terms, privacy notice and withdrawal policy. Show them to the buyer before checkout.",
+    legal_schemas.LegalTextsResponse,
     can_return_404=True,
 )
 STATUS = ApiEndpoint(

@@ -38,6 +38,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.filters import is_stale
 from coopnode.web.rendering.templates import CART_PATH, render_page
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
 from coopnode.web.services.locations import look_up_location
@@ -53,8 +54,6 @@ from coopnode.web.shop.cart import (
 from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
 from coopnode.web.shop.order_history import remember_checkout
 
-OFFLINE_AFTER_S = 86_400
-"""A seller whose catalog has not been confirmed for this long is announced as offline."""
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
 
 
@@ -205,7 +204,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, service: CheckoutServi
 
 def _load_partner(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_id: bytes) -> ContractPartner:
     member = catalog.get_member(member_id)
-    is_offline = member_id != context.member_id and (member["age_s"] or 0) > OFFLINE_AFTER_S
+    is_offline = member_id != context.member_id and is_stale(member["age_s"])
     return ContractPartner(
         member["name"],
         ", ".join(member["profile"].get("address", "").splitlines()),

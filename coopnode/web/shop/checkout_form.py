@@ -22,7 +22,7 @@ from coopnode.protocol.orders.events import ShippingKind
 from coopnode.sales import addresses
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.invoices import tax_ids
-from coopnode.sales.legal.rpc_schemas import LegalText
+from coopnode.sales.legal.schemas import LegalText
 from coopnode.sales.orders.customers import MIN_PHONE_DIGITS
 from coopnode.sales.schemas import (
     ConsolidatedDeliverySchema,

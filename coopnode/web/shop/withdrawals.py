@@ -84,7 +84,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             return await render_lookup(request, form, FormErrors({"": _NOT_FOUND}), 404)
         if "order" in form:
             with errors.catch():
-                await submit(rows[0], form, [])
+                await submit(rows[0], form, None)
         return await render_statement(request, rows, form, errors)
 
     async def show_statement(request: web.Request) -> web.Response:
@@ -105,7 +105,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             await submit(row, form, _parse_lines(form))
         return await render_statement(request, [row], form, errors) if errors else see_other(request.path)
 
-    async def submit(row: OrderRow, form: Mapping[str, str], lines: list[list[Any]]) -> None:
+    async def submit(row: OrderRow, form: Mapping[str, str], lines: list[list[Any]] | None) -> None:
         def send(tx: Transaction) -> tuple[None, PostCommit]:
             mailbox = MessageBox(tx, node.context)
             count = len(withdrawals.list_withdrawals(mailbox, load_order(mailbox, row.thread_id)))
@@ -152,10 +152,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     yield web.post("/order/{access_token}/{order}/withdraw", confirm_statement)
 
 
-def _parse_lines(form: Mapping[str, str]) -> list[list[Any]]:
-    """Return the (line number, encoded quantity) that the form selects, or [] for the whole order."""
+def _parse_lines(form: Mapping[str, str]) -> list[list[Any]] | None:
+    """Return the (line number, encoded quantity) that the form selects, or None for the whole order."""
     if form.get("scope") != "items":
-        return []
+        return None
     quantities = {
         int(name.removeprefix("quantity")): parse_quantity_input(text)
         for name, text in form.items()
