@@ -109,6 +109,7 @@ class _CheckoutPage:
         is_update, methods = "update" in form, parse_shipping_methods(form)
         state.changes = checkout_form.list_changes(review, form, methods, compare_totals=not is_update)
         if is_update or state.changes:
+            form |= checkout_form.renumber_payment_methods(review, form)
             return await self._render(state, 200 if is_update else 409)
         try:
             await self._place_orders(state, review)

@@ -66,6 +66,17 @@ async def test_changes_are_reviewed_before_anything_is_ordered(shop: RunningNode
     assert [item.sku for item in guest.cart.items] == ["w500"]
 
 
+async def test_payment_choice_stays_with_its_seller_when_another_drops_out(shop: RunningNode) -> None:
+    guest, _form = await open_checkout(shop, ("w1", 2))
+    await guest.add_to_cart(((await member_ids(shop))["Corner Shop"], "tin", 6))
+    page = await guest.page(PATH)
+    choice = [str(field["value"]) for field in input_elements(page) if field.get("name") == "payment_method1"][-1]
+    await shop.perform(rpc(SetStock), sku="w1", quantity_milli=0)
+    page = await expect_review(guest, hidden_fields(page) | CUSTOMER | {"payment_method1": choice})
+    checked = {field["name"]: field["value"] for field in input_elements(page) if "checked" in field}
+    assert checked["payment_method0"] == choice
+
+
 async def test_delivery_is_priced_for_the_chosen_method_and_country(shop: RunningNode) -> None:
     await shop.perform(rpc(SetShippingMethod), name="Parcel", fee_minor=490, currency="EUR", countries=["CH"])
     guest, form = await open_checkout(shop, ("w1", 2))
