@@ -156,8 +156,13 @@ def list_changes(
 
 def renumber_payment_methods(review: CheckoutReview, form: Mapping[str, str]) -> dict[str, str]:
     """Return the form's payment fields for the current orders, whose positions shift if a seller has dropped out."""
-    chosen = {_get_order_key(order): form.get(f"payment_method{index}", "") for index, order in enumerate(parse_orders(form))}
-    return {f"payment_method{index}": chosen.get(_get_order_key(order), "") for index, order in enumerate(review.build_orders())}
+    chosen = {
+        _get_order_key(order): form.get(f"payment_method{index}", "") for index, order in enumerate(parse_orders(form))
+    }
+    return {
+        f"payment_method{index}": chosen.get(_get_order_key(order), "")
+        for index, order in enumerate(review.build_orders())
+    }
 
 
 def parse_customer(
