@@ -209,7 +209,8 @@ def parse_shipping_methods(form: Mapping[str, object]) -> dict[bytes, str]:
 
 def _load_images(catalog: CatalogReader, seller_carts: Sequence[SellerCartSchema]) -> Json:
     """Return what the cart page needs to show images: `logos` by seller and `listings` by (seller, SKU)."""
-    logos, listings = {}, {}
+    logos: Json = {}
+    listings: dict[tuple[str, str], Json | None] = {}
     for seller_cart in seller_carts:
         member, member_id = seller_cart.member, bytes.fromhex(seller_cart.member)
         logos[member] = catalog.get_member(member_id)["profile"].get("logo")

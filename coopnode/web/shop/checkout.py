@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from aiohttp import web
 from msgspec.structs import replace
@@ -231,7 +231,7 @@ def _get_defaults(tx: Transaction, context: NodeContext, cart: ShoppingCart, is_
     return defaults | _get_member_details(tx, context, catalog) if is_member else defaults
 
 
-def _get_member_details(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> Mapping[str, str]:
+def _get_member_details(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> dict[str, str]:
     """Return the business details of this node's member."""
     business = invoice_settings.get_issuer(tx, context, invoice_settings.load_invoice_settings(tx))
     details = {

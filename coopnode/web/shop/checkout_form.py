@@ -18,7 +18,6 @@ from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money, format_number
-from coopnode.protocol.orders.events import ShippingKind
 from coopnode.sales import addresses
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.invoices import tax_ids
@@ -90,7 +89,7 @@ class CheckoutReview:
     def is_delivered(part: SellerCartSchema) -> bool:
         """Return whether one seller's part of the cart is delivered rather than picked up."""
         methods = part.shipping_methods
-        return bool(part.collector or (methods and methods[part.selected_method].kind != ShippingKind.PICKUP))
+        return bool(part.collector or (methods and methods[part.selected_method].kind != "pickup"))
 
     def build_orders(self) -> list[SellerOrderInput]:
         """Return one order per seller, limited to its current total, and last the one for the combined delivery."""

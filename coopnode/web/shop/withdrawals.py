@@ -73,7 +73,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def look_up(request: web.Request) -> web.Response:
         """Find an order by number and email address. With `order`, also submit the statement."""
         form, errors = await read_statement(request), FormErrors()
-        if limiter.acquire(get_client_key(request), node.context.env.monotonic_ms()).wait_ms:
+        if limiter.acquire(get_client_key(request) or "", node.context.env.monotonic_ms()).wait_ms:
             errors[""] = Message("Too many actions. Wait a minute and try again.")
             return await render_lookup(request, form, errors, 429)
         number, email = form.get("number", "")[:100], form.get("email", "")

@@ -92,8 +92,8 @@ async def test_withdrawal_from_the_order_page(shop: RunningNode) -> None:
         assert expected in sale
 
     api_path, event = f"orders/{order_path.rpartition('/')[2]}", {"order": order["id"], "action": "withdraw"}
-    for data in ({"line": 0}, {"lines": []}, {"lines": [[7, 1]]}):
-        await post_json(shop, api_path, event | {"data": data}, 400)
+    for name, value in (("line", 0), ("lines", []), ("lines", [[7, 1]])):
+        await post_json(shop, api_path, event | {"data": {name: value}}, 400)
     assert (await post_json(shop, api_path, event))["orders"][0]["status"] == "canceled"
 
 
