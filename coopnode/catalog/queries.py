@@ -74,7 +74,19 @@ LISTING_FIELDS = (
     "allergen_traces",
 )
 """Listing fields that are returned unchanged. Price and currency are combined into `price`."""
-PROFILE_FIELDS = ("name", "text", "address", "country", "place", "phone", "email", "url", "languages", "opening_hours")
+PROFILE_FIELDS = (
+    "name",
+    "text",
+    "address",
+    "country",
+    "place",
+    "phone",
+    "email",
+    "url",
+    "languages",
+    "opening_hours",
+    "logo",
+)
 DAY_MS = 86_400_000
 MAX_CACHED_LISTINGS = 2_000
 
@@ -449,10 +461,7 @@ class CatalogReader:
         return self.decode_listing(head, sku, value, stock)
 
     def _get_profile(self, stream: StreamId) -> Json:
-        record = self._get_record(stream, PROFILE, PROFILE_KEY) or {}
-        profile = _select_fields(record, PROFILE_FIELDS)
-        if "logo" in record:
-            profile["logo"] = record["logo"].hex()
+        profile = _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
         if "name" in profile:
             profile["name"] = self._context.get_trading_names(self._tx).screen_name(profile["name"], stream.member_id)
         return profile
@@ -472,6 +481,8 @@ def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:
     selected = {name: record[name] for name in names if name in record}
     if "images" in selected:
         selected["images"] = [digest.hex() for digest in selected["images"]]
+    if "logo" in selected:
+        selected["logo"] = selected["logo"].hex()
     return selected
 
 

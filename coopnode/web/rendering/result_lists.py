@@ -6,11 +6,10 @@ not apply here, so every text passes through `_escape`.
 
 from __future__ import annotations
 
-import html
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from markupsafe import Markup
+from markupsafe import Markup, escape
 
 from coopnode.common.i18n import _, format_integer, ngettext
 from coopnode.common.money import format_money
@@ -117,4 +116,4 @@ def _render_score(item: Json) -> str:
 
 
 def _escape(text: str) -> str:
-    return html.escape(filters.sanitize_text(text))
+    return escape(filters.sanitize_text(text))

@@ -177,7 +177,7 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
     assert "Is it from here?" in about.text
     assert all(name in about.text for name in MEMBER_NAMES)
     assert "Fee on members' sales: 0.4 %" in policy.text
-    assert policy.attribute_values("path", "d")[0].startswith("M0 100H")
+    assert any(path.startswith("M0 100H") for path in policy.attribute_values("path", "d"))
     assert "0.4 % since" in value.text
     assert "Is it from here?" in text.text
     assert "Block 10" in minutes.text

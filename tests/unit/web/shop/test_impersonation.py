@@ -55,7 +55,7 @@ async def test_text_appears_only_as_its_sellers(site: Site) -> None:
 
     results = await node.get("/?q=mouldy")
     links = parse_page(results).attribute_values("a", "href")
-    assert f"/members/{bert}" in links
+    assert f"{SLANDER} Bert" in parse_page(results).text
     comparison = (await node.get(next(link for link in links if link.startswith("/product/")))).text
     assert "Title provided by Bert." in re.sub("<.*?>", "", comparison)
     assert "Rye flour</bdi>" in comparison
