@@ -31,6 +31,8 @@ class RpcRequest(msgspec.Struct, Generic[ResultT], forbid_unknown_fields=True, t
 
     is_long_running: ClassVar[bool] = False
     """Whether clients wait for the result without a timeout."""
+    is_binary: ClassVar[bool] = False
+    """Whether the request is a large amount of bytes, which need not be searched for texts that cannot be stored."""
 
 
 def get_operation_name(request_type: type[RpcRequest[Any]]) -> str:

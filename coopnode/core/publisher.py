@@ -39,6 +39,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction, instance_ids
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
+from coopnode.storage.trie.staged_edits import commit_staged_edits
 
 REQUIRED_SYNCED_PEERS = 3
 OWN_STREAMS = (STREAM_PUBLIC, STREAM_MEMBERS)
@@ -414,7 +415,10 @@ class CatalogPublisher:
         current_epoch = tx.meta.get_int("own_epoch")
         drafts: dict[int, _StreamDraft] = {}
         fits_in_delta = tx.pending_edits.count() <= MAX_DELTA_OPS
-        for collection, changes in tx.pending_edits.iter_batches():
+        if staged := commit_staged_edits(tx, self.stream):
+            drafts[STREAM_PUBLIC] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream), changed=dict(staged))
+            fits_in_delta = False
+        for collection, changes in tx.pending_edits.iter_batches(staged):
             number = records.get_stream_number(collection)
             if number not in drafts:
                 drafts[number] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream._replace(number=number)))

@@ -43,7 +43,8 @@ class RpcOperation:
 
         Raises InvalidInputError if the request holds a value that the database cannot store.
         """
-        _validate_storable(request)
+        if not request.is_binary:
+            _validate_storable(request)
         result = self.handler(tx, context, request)
         return (result, PostCommit()) if self.is_read_only else result
 
@@ -67,8 +68,6 @@ def _validate_storable(arguments: object) -> None:
     stack: list[Any] = [arguments]
     while stack:
         value = stack.pop()
-        if type(value) is bytes:  # first, because an import has millions
-            continue
         if isinstance(value, msgspec.Struct):
             stack += msgspec.structs.astuple(value)
         elif isinstance(value, dict):

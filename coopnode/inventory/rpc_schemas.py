@@ -331,7 +331,7 @@ class BeginImport(RpcRequest[ImportStarted], tag="import.begin"):
 class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
     """Add listing patches and stock records to the unpublished import in progress."""
 
-    is_long_running = True
+    is_long_running = is_binary = True
     rows: Sequence[tuple[str, bytes, bytes | None]]
     """(collection, key, encoded value). Not structs, because an import can have millions."""
 

@@ -16,7 +16,7 @@ from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReas
 from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH
 
 # Reused because each new Packer allocates 1 MB. This is thread-safe: it does not release the GIL while packing values
-# produced by `unpack`.
+# produced by `unpack` or `_sort_maps`.
 _pack = msgpack.Packer(use_bin_type=True).pack
 
 # nil, bool, int, str, bin, array or map. Typed as Any because callers validate the shape field by field.
@@ -29,7 +29,7 @@ def encode(value: Value) -> bytes:
     Raises InternalError for floats, non-string keys and other unsupported types.
     """
     try:
-        return bytes(msgpack.packb(_sort_maps(value), use_bin_type=True))
+        return bytes(_pack(_sort_maps(value)))
     except (TypeError, ValueError, OverflowError) as error:
         raise InternalError(f"cannot encode: {error}") from error
 
@@ -153,6 +153,7 @@ def inflate(packed: bytes, max_bytes: int) -> bytes:
 
 
 _SCALARS = frozenset({type(None), bool, int, str, bytes})
+_STRING = frozenset({str})
 
 
 def _sort_maps(value: Value) -> Value:
@@ -161,9 +162,9 @@ def _sort_maps(value: Value) -> Value:
     if value_type in _SCALARS:
         return value
     if value_type is dict:
-        if any(type(key) is not str for key in value):
+        if not _STRING.issuperset(map(type, value)):
             raise InternalError("cannot encode: a map key is not a str")
-        return {key: _sort_maps(value[key]) for key in sorted(value)}
+        return {key: item if type(item) in _SCALARS else _sort_maps(item) for key, item in sorted(value.items())}
     if value_type in (list, tuple):
-        return [_sort_maps(item) for item in value]
+        return [item if type(item) in _SCALARS else _sort_maps(item) for item in value]
     raise InternalError(f"cannot encode: unsupported type {value_type.__name__}")

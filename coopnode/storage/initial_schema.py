@@ -140,6 +140,7 @@ CREATE TABLE pending_edits (
     key_hash BLOB NOT NULL,
     key BLOB NOT NULL,
     value BLOB,
+    is_late INTEGER NOT NULL DEFAULT 0,  -- Queued after staging began (storage.trie.staged_edits).
     PRIMARY KEY (collection, key_hash)
 ) STRICT, WITHOUT ROWID;
 

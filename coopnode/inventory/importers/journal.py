@@ -32,6 +32,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.trie.draft_diff import load_own_records
+from coopnode.storage.trie.staged_edits import stage_next_edits
 
 JOURNAL_KEY = "import_journal"
 """Key in `meta`: the `ImportJournal`."""
@@ -57,8 +58,15 @@ class ImportJournal(msgspec.Struct):
     """The changes of `last` are the batches with numbers below this one."""
     remaining: tuple[int, int] = (0, 0)
     """A range of batch numbers, applied from its end. Stock then precedes listings, which is faster to index."""
+    remaining_subtrees: int = 0
+    """After the batches, the parts of the catalog that are yet to be prepared for publishing."""
     is_undoing: bool = False
     known_file: KnownFile | None = None
+
+    @property
+    def remaining_steps(self) -> int:
+        """Roughly how much work remains; zero if none does."""
+        return len(range(*self.remaining)) + self.remaining_subtrees
 
 
 def load_journal(tx: Transaction) -> ImportJournal:
@@ -68,9 +76,9 @@ def load_journal(tx: Transaction) -> ImportJournal:
 
 
 def save_journal(tx: Transaction, journal: ImportJournal) -> None:
-    """Save the journal, and pause publishing while batches remain."""
+    """Save the journal, and pause publishing while work remains."""
     tx.meta.set(JOURNAL_KEY, msgspec.msgpack.encode(journal))
-    tx.meta.set(PUBLISHING_PAUSED_KEY, b"import" if range(*journal.remaining) else None)
+    tx.meta.set(PUBLISHING_PAUSED_KEY, b"import" if journal.remaining_steps else None)
 
 
 def is_applying(tx: Transaction) -> bool:
@@ -119,8 +127,12 @@ def apply_next_batches(tx: Transaction, context: NodeContext) -> PostCommit:
     journal.remaining = first, end
     if end == first and journal.is_undoing:
         journal.undo_batches = 0
+    if end == first and context.publisher.phase is PublisherPhase.READY:
+        journal.remaining_subtrees = stage_next_edits(tx, context.publisher.stream)
+    else:
+        journal.remaining_subtrees = 0
     save_journal(tx, journal)
-    if end > first:
+    if journal.remaining_steps:
         return PostCommit()
     tx.imports.delete_batches(journal.undo_batches)
     post_commit = context.publish(tx)

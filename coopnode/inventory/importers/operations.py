@@ -38,7 +38,7 @@ from coopnode.inventory.rpc_schemas import (
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import unpack
-from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 
 UNDO_DAYS = 30
@@ -78,18 +78,17 @@ def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) ->
 
 def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:
     """Add records to the draft. Values are validated here, except patches, which `encode_rows` has validated."""
-    valid_values: set[tuple[str, bytes]] = set()
+    valid_values: dict[str, set[bytes]] = {LISTING: set(), STOCK: set()}  # stock levels repeat
     for row, (collection, key, value) in enumerate(request.rows, 1):
-        # Stock levels repeat.
-        if value is None or (patches.is_patch(value) if collection == LISTING else (collection, value) in valid_values):
+        if collection not in (LISTING, STOCK):
+            raise InvalidInputError("Only listings and stock can be imported.")
+        if value is None or value in valid_values[collection] or (collection == LISTING and patches.is_patch(value)):
             continue
         try:
-            if collection not in (LISTING, STOCK):
-                raise ProtocolError(RejectionReason.RECORD_KEY, "only listings and stock can be imported")
             records.decode_record(collection, key, value)
         except ProtocolError as error:
             raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
-        valid_values.add((collection, value))
+        valid_values[collection].add(value)
     own_records.check_disk_quota(context)
     tx.pending_edits.add_to_draft(request.rows)
     return ImportProgress(len(request.rows)), PostCommit()
@@ -193,7 +192,7 @@ def _apply_next(tx: Transaction, context: NodeContext) -> tuple[ImportStatus, Po
 def _get_status(tx: Transaction, context: NodeContext) -> ImportStatus:
     state = journal.load_journal(tx)
     can_undo = state.last is not None and _can_undo(state.last, context)
-    remaining = len(range(*state.remaining))
+    remaining = state.remaining_steps
     # Counting the pending edits after every batch would take longer than applying it.
     publication = None if remaining else get_publication_status(tx, context)
     return ImportStatus(publication, remaining, state.last, can_undo)

@@ -23,6 +23,7 @@ from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 from coopnode.storage.postgres.prefetch import RecordPrefetcher
 from coopnode.storage.trie.chunk_cache import ChunkCache
+from coopnode.storage.trie.chunk_rows import HashedEdit
 from coopnode.storage.trie.collections import CollectionChanges, CollectionStore
 from coopnode.storage.trie.scan import ScanBatch, scan_collection
 
@@ -320,6 +321,20 @@ class CatalogTable:
         return self._tries.stage_subtree(
             collection.collection_id, change.prefix, change.summary, entries, change.packed
         )
+
+    def stage_edits(self, state: StreamState, name: str, prefix: str, edits: list[HashedEdit]) -> int:
+        """Prepare a part of a catalog's Merkle trie with *edits* for `commit_staged`; return its record count."""
+        collection = self._get_or_create_collection(state, name)
+        return self._tries.stage_edits(collection.collection_id, collection.local_summary.hash, prefix, edits)
+
+    def get_staged_mark(self, state: StreamState) -> tuple[int, int]:
+        """Return the number and the highest ID of a catalog's staged chunks, which change whenever they do."""
+        count, last_id = self._db.execute(
+            "SELECT count(*), coalesce(max(chunks.id), 0) FROM chunks"
+            " JOIN collections ON collections.id = collection_id WHERE stream_id = ? AND staged = 1",
+            (state.stream_id,),
+        ).fetchone()
+        return count, last_id
 
     def get_staged_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
         """Return the hash, record count and size that a catalog's Merkle subtree will have after the running sync."""

@@ -9,13 +9,14 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
-from coopnode.protocol.catalog import records
+import msgspec
+
 from coopnode.protocol.catalog.records import LISTING, STOCK
-from coopnode.protocol.errors import ProtocolError
 from coopnode.storage.text_search import MAX_QUERY_CHARS, SEARCH_CONDITION, to_search_pattern
 
+T = TypeVar("T")
 CATEGORY_SEPARATOR = " > "
 DEFAULT_REORDER_POINT_MILLI = 5_000
 """Stock is low at this quantity, unless the product has a reorder rule."""
@@ -197,10 +198,30 @@ def select_by_keys(
         yield from db.execute(sql, tuple(batch)).fetchall()
 
 
-def _decode(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
+class _IndexedListing(msgspec.Struct, gc=False):
+    """The fields of a listing record that are indexed. Decoding only these is several times faster."""
+
+    title: str
+    brand: str = ""
+    gtin: str = ""
+    category: tuple[str, ...] = ()
+    variant_of: str = ""
+    currency: str = ""
+    price_minor: int = -1
+
+
+class _IndexedStock(msgspec.Struct, gc=False):
+    quantity_milli: int | None = None
+    available: bool | None = None
+
+
+_LISTING_DECODER, _STOCK_DECODER = msgspec.msgpack.Decoder(_IndexedListing), msgspec.msgpack.Decoder(_IndexedStock)
+
+
+def _decode(decoder: msgspec.msgpack.Decoder[T], value: bytes | None) -> T | None:
     try:
-        return None if value is None else records.decode_record(collection, key, value)
-    except ProtocolError:
+        return None if value is None else decoder.decode(value)
+    except (msgspec.DecodeError, UnicodeDecodeError):
         return None  # an invalid record counts as absent
 
 
@@ -209,26 +230,27 @@ def _to_sku(key: bytes) -> str:
 
 
 def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> tuple[Any, ...]:
-    sku, listing = _to_sku(key), _decode(LISTING, key, value)
+    sku, listing = _to_sku(key), _decode(_LISTING_DECODER, value)
     if listing is None:
         return sku, *_NO_LISTING
     return (
         sku,
         1,
         int(is_published),
-        listing["title"].casefold()[:_SORT_CHARS],
-        " ".join((sku, listing["title"], listing.get("brand", ""), listing.get("gtin", ""))).casefold(),
-        CATEGORY_SEPARATOR.join(listing.get("category", ())),
-        listing.get("variant_of", ""),
-        listing.get("currency", ""),
-        listing.get("price_minor", -1),
+        listing.title.casefold()[:_SORT_CHARS],
+        " ".join((sku, listing.title, listing.brand, listing.gtin)).casefold(),
+        CATEGORY_SEPARATOR.join(listing.category),
+        listing.variant_of,
+        listing.currency,
+        listing.price_minor,
     )
 
 
 def _to_stock_row(key: bytes, value: bytes | None) -> tuple[str, int]:
-    stock = _decode(STOCK, key, value) or {}
-    uncounted_milli = {True: _UNCOUNTED_MILLI, False: 0, None: _UNKNOWN_MILLI}[stock.get("available")]
-    return _to_sku(key), stock.get("quantity_milli", uncounted_milli)
+    stock = _decode(_STOCK_DECODER, value) or _IndexedStock()
+    if stock.quantity_milli is not None:
+        return _to_sku(key), stock.quantity_milli
+    return _to_sku(key), {True: _UNCOUNTED_MILLI, False: 0, None: _UNKNOWN_MILLI}[stock.available]
 
 
 def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:

@@ -12,12 +12,16 @@ from collections.abc import Container, Iterable, Iterator
 from itertools import islice
 
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.storage.meta import MetaTable
 from coopnode.storage.tables.inventory import InventoryTable
 
 PendingEditRow = tuple[str, bytes, bytes | None]
 """(collection, key, value); a value of None deletes the record."""
 
+_sha256 = hashlib.sha256
 BATCH_ROWS = 16_384
+STAGING_KEY = "staged_edits"
+"""Key in `meta`: the progress of `storage.trie.staged_edits`."""
 
 
 class PendingEditTable:
@@ -33,7 +37,10 @@ class PendingEditTable:
 
     def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
         """Append catalog records to those collected by the running import."""
-        self._db.executemany("INSERT INTO draft_edits VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
+        self._db.executemany(
+            "INSERT INTO draft_edits VALUES (?, ?, ?, ?)",
+            [(collection, _sha256(key).digest(), key, value) for collection, key, value in rows],
+        )
 
     def iter_draft(self, collection: str) -> Iterator[tuple[bytes, bytes, bytes | None]]:
         """Yield (key hash, key, value) for the running import's records in *collection*, ordered by key hash.
@@ -57,12 +64,16 @@ class PendingEditTable:
 
         Also updates the inventory index. A listing that the member has unpublished is updated there and not queued.
         """
-        remaining = iter(rows)
+        remaining, is_late = iter(rows), int(MetaTable(self._db).get(STAGING_KEY) is not None)
         while batch := list(islice(remaining, BATCH_ROWS)):
             withheld = self._inventory.apply_edits(batch)
             self._db.executemany(
-                "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)",
-                (_add_key_hash(row) for row in batch if row[0] != LISTING or row[1] not in withheld),
+                "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?, ?)",
+                [
+                    (collection, _sha256(key).digest(), key, value, is_late)
+                    for collection, key, value in batch
+                    if collection != LISTING or key not in withheld
+                ],
             )
 
     def count(self) -> int:
@@ -72,7 +83,7 @@ class PendingEditTable:
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
         """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
         row = self._db.execute(
-            "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _hash_key(key))
+            "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _sha256(key).digest())
         ).fetchone()
         return (False, None) if row is None else (True, row[0])
 
@@ -80,35 +91,40 @@ class PendingEditTable:
         """Return all unpublished edits to one collection (record type) of this member's catalog."""
         return dict(self._db.execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
 
-    def get_many(self, collection: str, key_hashes: list[bytes]) -> dict[bytes, bytes | None]:
-        """Return the unpublished edits of the catalog records with these key hashes, by key."""
-        if not key_hashes:
-            return {}
-        wanted = set(key_hashes)
-        rows = self._db.execute(
-            "SELECT /* many */ key_hash, key, value FROM pending_edits"
-            " WHERE collection = ? AND key_hash BETWEEN ? AND ?",
-            (collection, min(wanted), max(wanted)),
+    def has_edits(self, collection: str) -> bool:
+        """Return whether a collection has unpublished edits."""
+        sql = "SELECT 1 FROM pending_edits WHERE collection = ? LIMIT 1"
+        return self._db.execute(sql, (collection,)).fetchone() is not None
+
+    def count_edits(self, collection: str) -> int:
+        """Return the number of unpublished edits in one collection."""
+        return int(
+            self._db.execute("SELECT count(*) FROM pending_edits WHERE collection = ?", (collection,)).fetchone()[0]
         )
-        return {key: value for key_hash, key, value in rows if key_hash in wanted}
+
+    def list_range(self, collection: str, low: bytes, high: bytes) -> list[tuple[bytes, bytes, bytes | None]]:
+        """Return (key hash, key, value) of the unpublished edits with key hashes from *low* to *high*, in order."""
+        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?"
+        return self._db.execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
 
     def iter_keys(self, collection: str) -> Iterator[bytes]:
         """Yield the keys of the records in *collection* that have an unpublished edit, ordered by key hash."""
         sql = "SELECT /* many */ key FROM pending_edits WHERE collection = ? ORDER BY key_hash"
         yield from (row[0] for row in self._db.execute(sql, (collection,)))
 
-    def iter_batches(self) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
+    def iter_batches(self, staged: Container[str] = ()) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
         """Yield the pending catalog edits as (collection, changes), by key hash, in batches of at most `BATCH_ROWS`.
 
         Batches end at Merkle subtree boundaries, so each storage chunk is written once and memory use stays constant.
+        Of the *staged* collections, only the late edits are yielded.
         """
         for (collection,) in self._db.execute("SELECT DISTINCT collection FROM pending_edits ORDER BY 1").fetchall():
             after = b""
             while True:
                 rows = self._db.execute(
                     "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash > ?"
-                    " ORDER BY key_hash LIMIT ?",
-                    (collection, after, BATCH_ROWS),
+                    " AND is_late >= ? ORDER BY key_hash LIMIT ?",
+                    (collection, after, int(collection in staged), BATCH_ROWS),
                 ).fetchall()
                 if not rows:
                     break
@@ -136,12 +152,3 @@ def _find_subtree_boundary(hashes: list[bytes]) -> int:
         if first_digit != last_digit
     )
     return bisect_left(hashes, bytes.fromhex(last[:depth].ljust(64, "0")))
-
-
-def _hash_key(key: bytes) -> bytes:
-    return hashlib.sha256(key).digest()
-
-
-def _add_key_hash(row: PendingEditRow) -> tuple[str, bytes, bytes, bytes | None]:
-    collection, key, value = row
-    return collection, _hash_key(key), key, value

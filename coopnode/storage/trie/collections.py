@@ -231,6 +231,31 @@ class CollectionStore:
         self._delete_staged(collection_id, prefix)
         return self._insert_chunk(collection_id, prefix, summary, entries, body, staged=1)
 
+    def stage_edits(self, collection_id: int, root: bytes, prefix: str, edits: list[HashedEdit]) -> int:
+        """Stage the subtree at *prefix* as it would be after *edits*, and return its number of records."""
+        outline = self.get_outline(collection_id, root)
+        low, high = get_hash_range(prefix)
+        current = (
+            row
+            for chunk_prefix in outline.list_chunks_under(prefix) or [outline.locate_chunk(prefix)]
+            for row in self._get_chunk_rows(collection_id, outline, chunk_prefix)
+            if low <= row[0] <= high
+        )
+        rows = apply_edits(current, edits)
+        self._stage_rows(collection_id, prefix, rows, build_entries(rows))
+        return len(rows)
+
+    def _stage_rows(self, collection_id: int, prefix: str, rows: list[HashedRow], entries: bytes) -> None:
+        if not needs_split(SubtreeSummary(len(rows), trie.sum_entry_sizes(entries), b"")):
+            body = chunks.encode_chunk([(key, value) for _, key, value in rows])
+            self.stage_subtree(collection_id, prefix, trie.summarize_entries(entries, len(prefix)), entries, body)
+            return
+        start = 0
+        for nibble, part in zip(trie.HEX, trie.split_entries(entries, len(prefix)), strict=True):
+            end = start + trie.count_entries(part)
+            self._stage_rows(collection_id, prefix + nibble, rows[start:end], part)
+            start = end
+
     def get_staged_summary(self, collection_id: int, prefix: str) -> SubtreeSummary | None:
         """Return the hash, count and size of the subtree that a running sync stored at exactly *prefix*, or None."""
         row = self._db.execute(
@@ -400,7 +425,7 @@ class CollectionStore:
         for chunk_prefix in [
             candidate for candidate in outline.list_chunks_under(prefix) if candidate in outline.chunks
         ]:
-            keys.update(key for _, key, _ in self._get_chunk_rows(collection_id, outline, chunk_prefix))
+            keys.update(key for key, _ in self.get_records_by_prefix(collection_id, chunk_prefix))
             self._remove_chunk(collection_id, outline, chunk_prefix)
             dirty.add(chunk_prefix)
         for inner in [candidate for candidate in outline.inner if candidate.startswith(prefix)] if keys else []:

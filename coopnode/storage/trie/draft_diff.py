@@ -61,19 +61,18 @@ def load_own_records(tx: Transaction, stream: StreamId, collection: str, keys: l
 
     Reads each chunk that holds one of the keys once, so it is fastest if they are neighbors in key hash order.
     """
-    if not keys:
+    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection) if keys else []
+    if not keys or (not prefixes and not tx.pending_edits.has_edits(collection)):
         return {}
-    hashes, wanted = sorted(sha256(key).digest() for key in keys), set(keys)
+    hashes, wanted = sorted([sha256(key).digest() for key in keys]), set(keys)
     values: dict[bytes, bytes | None] = {}
-    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection)
     first, last = (bisect_right(prefixes, key_hash.hex()) for key_hash in (hashes[0], hashes[-1]))
     for prefix in prefixes[max(0, first - 1) : last]:
         low, high = get_hash_range(prefix)
         if bisect_left(hashes, low) < bisect_right(hashes, high):
-            values.update(
-                row for row in tx.catalogs.get_records_by_prefix(stream, collection, prefix) if row[0] in wanted
-            )
-    values |= tx.pending_edits.get_many(collection, hashes)
+            rows = tx.catalogs.get_records_by_prefix(stream, collection, prefix)
+            values.update([row for row in rows if row[0] in wanted])
+    values.update(row[1:] for row in tx.pending_edits.list_range(collection, hashes[0], hashes[-1]) if row[1] in wanted)
     return {key: value for key, value in values.items() if value is not None}
 
 

@@ -1,0 +1,51 @@
+"""Tests that publishing staged edits gives the same catalog as applying them directly."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.storage import Transaction
+from coopnode.storage.trie import collections, staged_edits
+from tests.support.members import InMemoryCoop
+
+REFERENCE = StreamId(b"\7" * 20, 0)
+
+
+@pytest.mark.parametrize("disturbance", ["none", "chunks discarded", "published early"])
+def test_staged_and_late_edits_are_all_published(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, disturbance: str
+) -> None:
+    for name, value in (("MIN_STAGED_EDITS", 10), ("STEP_RECORDS", 200)):
+        monkeypatch.setattr(staged_edits, name, value)
+    monkeypatch.setattr(collections, "CHUNK_ENTRIES", 100)
+    monkeypatch.setattr(collections, "MERGE_ENTRIES", 64)
+    net.create_coop("anna")
+    context, rng = net["anna"].context, random.Random(5)
+    stream = context.publisher.stream
+
+    def edit(tx: Transaction, count: int, key_count: int, deleted_share: float) -> None:
+        keys = (b"sku-%d" % number for number in rng.sample(range(key_count), count))
+        edits = {key: None if rng.random() < deleted_share else rng.randbytes(9) for key in keys}
+        tx.pending_edits.add((LISTING, key, value) for key, value in edits.items())
+        tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(REFERENCE), {LISTING: edits})
+
+    def run(tx: Transaction) -> None:
+        for count, key_count, deleted_share in ((50, 50, 0), (2_500, 2_500, 0), (900, 3_000, 0.3), (2_990, 3_000, 1)):
+            edit(tx, count, key_count, deleted_share)
+            while staged_edits.stage_next_edits(tx, stream) and disturbance != "published early":
+                edit(tx, 3, key_count, 0.3)
+            edit(tx, 3, key_count, 0.3)
+            if disturbance == "chunks discarded":
+                tx.catalogs.discard_staged(tx.catalogs.get_or_create_stream(stream))
+            net.clock.tick(minutes=1)
+            (published,) = context.publish(tx).published
+            state, expected = (tx.catalogs.get_or_create_stream(name) for name in (stream, REFERENCE))
+            assert state.all_summaries[LISTING] == expected.all_summaries[LISTING]
+            assert list(tx.catalogs.iter_records(stream, LISTING)) == list(tx.catalogs.iter_records(REFERENCE, LISTING))
+            assert (published.head.state_root, tx.catalogs.get_staged_mark(state)) == (state.root, (0, 0))
+
+    context.write(run)
