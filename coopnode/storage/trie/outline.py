@@ -42,9 +42,12 @@ class TrieOutline:
         return sorted(ancestors, key=len, reverse=True)
 
     def locate_chunk(self, key_hex: str) -> str:
-        """Return the prefix of the chunk that holds a key, or at which a chunk for it would be created."""
+        """Return the prefix of the chunk that holds a key, or at which a chunk for it would be created.
+
+        Given the prefix of an inner node instead of a whole key hash, return that prefix.
+        """
         prefix = ""
-        while prefix not in self.chunks and prefix in self.inner:
+        while prefix not in self.chunks and prefix in self.inner and prefix != key_hex:
             prefix = key_hex[: len(prefix) + 1]
         return prefix
 
