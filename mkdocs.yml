@@ -58,6 +58,7 @@ nav:
       - sellers/storefronts.md
   - Buyers:
       - buyers/ordering.md
+      - buyers/account.md
       - buyers/shopping-lists.md
       - buyers/goal-rooms.md
   - Members:

@@ -14,8 +14,7 @@ from urllib.parse import urlsplit
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.storage import Transaction
-from coopnode.storage.tables.users import PasskeyRow, UserRow
+from coopnode.storage.tables.users import PasskeyRow, PasskeyTable
 
 CHALLENGE_TTL_MS = 15 * 60_000
 MAX_LABEL_CHARS = 60
@@ -28,13 +27,13 @@ def create_challenge(context: NodeContext, purpose: str) -> bytes:
     return body + _compute_mac(context, purpose, body)
 
 
-def get_user_handle(context: NodeContext, user: UserRow) -> bytes:
+def get_user_handle(context: NodeContext, user_id: int) -> bytes:
     """Return the ID under which authenticators store a user's passkey. It differs between shops on one hostname."""
-    return hashlib.sha256(context.member_id + user.user_id.to_bytes(8)).digest()
+    return hashlib.sha256(context.member_id + user_id.to_bytes(8)).digest()
 
 
 def verify_registration(
-    context: NodeContext, user: UserRow, response: str, *, purpose: str, origin: str, label: str
+    context: NodeContext, user_id: int, response: str, *, purpose: str, origin: str, label: str
 ) -> PasskeyRow:
     """Return the passkey in the JSON *response* of `navigator.credentials.create`. Raises InvalidInputError."""
     import webauthn
@@ -55,7 +54,7 @@ def verify_registration(
         raise InvalidInputError("The passkey could not be added. Try again.") from error
     return PasskeyRow(
         verified.credential_id,
-        user.user_id,
+        user_id,
         hostname,
         " ".join(label.split())[:MAX_LABEL_CHARS],
         verified.credential_public_key,
@@ -65,7 +64,7 @@ def verify_registration(
 
 
 def verify_assertion(
-    tx: Transaction, context: NodeContext, response: str, *, purpose: str, origin: str
+    table: PasskeyTable, context: NodeContext, response: str, *, purpose: str, origin: str
 ) -> PasskeyRow | None:
     """Return the passkey that signed the JSON *response* of `navigator.credentials.get`, or None if it is invalid.
 
@@ -80,7 +79,7 @@ def verify_assertion(
         issued_ms = _check_challenge(context, purpose, challenge)
     except Exception:  # as above
         return None
-    passkey = tx.users.get_passkey(credential.raw_id)
+    passkey = table.get_passkey(credential.raw_id)
     if passkey is None:
         return None
     try:
@@ -98,12 +97,12 @@ def verify_assertion(
     return replace(passkey, sign_count=verified.new_sign_count, challenge_ms=issued_ms)
 
 
-def record_use(tx: Transaction, passkey: PasskeyRow) -> bool:
+def record_use(table: PasskeyTable, passkey: PasskeyRow) -> bool:
     """Store the result of `verify_assertion`. Returns False if it is a replay or the passkey is gone."""
-    stored = tx.users.get_passkey(passkey.credential_id)
+    stored = table.get_passkey(passkey.credential_id)
     if stored is None or passkey.challenge_ms <= stored.challenge_ms:
         return False
-    tx.users.save_passkey(passkey)
+    table.save_passkey(passkey)
     return True
 
 

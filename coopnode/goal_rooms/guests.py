@@ -103,16 +103,18 @@ def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[N
 def erase_guest_by_email(
     tx: Transaction, context: NodeContext, request: EraseGuestData
 ) -> tuple[ErasedGuestData, PostCommit]:
-    """Erase the checkouts, rooms and reports for which a guest entered this address. Raises NotFoundError if none."""
+    """Erase the account, checkouts, rooms and reports with this address. Raises NotFoundError if none."""
     email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
     checkouts = [
         orders
         for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
-        if any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].casefold() == email for row in orders)
+        if any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
     ]
     room_guests = [guest for guest in tx.goal_rooms.list_guests_with_email() if guest.email.casefold() == email]
     report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
-    if not checkouts and not room_guests and not report_ids:
+    if user := tx.buyer_users.find(request.email.strip().lower()):
+        tx.buyer_users.delete_account(user.account_id)
+    elif not checkouts and not room_guests and not report_ids:
         raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
     for orders in checkouts:
         checkout.erase_checkout(mailbox, orders)

@@ -177,9 +177,9 @@ def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, 
                 )  # the restored database is SQLite; leave the PostgreSQL one untouched
             database = open_database(staging.database)
             try:
-                database.write(
-                    lambda tx: tx.sessions.delete_all()
-                )  # do not revive sessions that ended after the backup
+                # Do not revive sessions that ended after the backup.
+                database.write(lambda tx: tx.sessions.delete_all())
+                database.write(lambda tx: tx.buyer_users.sign_out_all())
             finally:
                 database.close()
             staging.high_water.unlink(missing_ok=True)

@@ -22,6 +22,8 @@ from coopnode.storage.tables.api_tokens import ApiTokenTable
 from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.bank_transactions import BankTransactionTable
 from coopnode.storage.tables.blocks import BlockTable
+from coopnode.storage.tables.buyer_accounts import BuyerAccountTable
+from coopnode.storage.tables.buyer_users import BuyerUserTable
 from coopnode.storage.tables.catalogs import CatalogTable
 from coopnode.storage.tables.email_subscriptions import EmailSubscriptionTable
 from coopnode.storage.tables.feeds import FeedTable
@@ -108,6 +110,8 @@ class Transaction:
     imports: ImportTable
     users: UserTable
     sessions: SessionTable
+    buyer_users: BuyerUserTable
+    buyer_accounts: BuyerAccountTable
     audit_log: AuditLogTable
     shopping: ShoppingTable
     feeds: FeedTable
@@ -303,6 +307,8 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         ImportTable(connection),
         UserTable(connection),
         SessionTable(connection),
+        BuyerUserTable(connection),
+        BuyerAccountTable(connection),
         AuditLogTable(connection),
         ShoppingTable(connection),
         FeedTable(connection),

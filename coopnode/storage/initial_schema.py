@@ -217,6 +217,73 @@ CREATE TABLE passkeys (
     challenge_ms INTEGER NOT NULL
 ) STRICT;
 
+-- Buyers who sign in on this site. Addresses, orders and lists belong to their account.
+CREATE TABLE buyer_users (
+    id INTEGER PRIMARY KEY,
+    account_id INTEGER NOT NULL,
+    email TEXT NOT NULL UNIQUE,
+    name TEXT NOT NULL,
+    phone TEXT NOT NULL,
+    created_at_ms INTEGER NOT NULL,
+    last_sign_in_ms INTEGER NOT NULL
+) STRICT;
+
+-- Buyers' WebAuthn credentials, in the form of `passkeys`.
+CREATE TABLE buyer_passkeys (
+    credential_id BLOB PRIMARY KEY,
+    user_id INTEGER NOT NULL,
+    hostname TEXT NOT NULL,
+    label TEXT NOT NULL,
+    public_key BLOB NOT NULL,
+    sign_count INTEGER NOT NULL,
+    challenge_ms INTEGER NOT NULL
+) STRICT;
+CREATE INDEX buyer_passkeys_by_user ON buyer_passkeys (user_id);
+
+-- Requests for sign-in links, kept for an hour.
+CREATE TABLE buyer_sign_in_links (
+    id BLOB PRIMARY KEY,
+    email TEXT NOT NULL,
+    language TEXT NOT NULL,
+    next_path TEXT NOT NULL,
+    created_at_ms INTEGER NOT NULL,
+    is_sent INTEGER NOT NULL
+) STRICT;
+
+-- Buyers' sessions.
+CREATE TABLE buyer_sessions (
+    token_hash BLOB PRIMARY KEY,
+    user_id INTEGER NOT NULL,
+    created_at_ms INTEGER NOT NULL
+) STRICT;
+
+-- Saved addresses, as JSON.
+CREATE TABLE buyer_addresses (
+    account_id INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    address BLOB NOT NULL,
+    is_default INTEGER NOT NULL,
+    PRIMARY KEY (account_id, id)
+) STRICT;
+
+-- The checkouts in an account's order history. Their access tokens are in `guest_links`.
+CREATE TABLE buyer_checkouts (
+    account_id INTEGER NOT NULL,
+    cart_id BLOB NOT NULL,
+    placed_at_ms INTEGER NOT NULL,
+    PRIMARY KEY (account_id, cart_id)
+) STRICT;
+CREATE INDEX buyer_checkouts_by_cart ON buyer_checkouts (cart_id);
+
+-- Saved shopping lists, encoded as in their links.
+CREATE TABLE buyer_lists (
+    account_id INTEGER NOT NULL,
+    name TEXT NOT NULL,
+    encoded TEXT NOT NULL,
+    updated_at_ms INTEGER NOT NULL,
+    PRIMARY KEY (account_id, name)
+) STRICT;
+
 -- Admin sessions.
 CREATE TABLE sessions (
     token_hash BLOB PRIMARY KEY,

@@ -95,6 +95,7 @@ def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
         database = open_database(staging.database)
         try:
             database.write(lambda tx: tx.sessions.delete_all())
+            database.write(lambda tx: tx.buyer_users.sign_out_all())
         finally:
             database.close()
         _install_files(staging.path, data_dir)

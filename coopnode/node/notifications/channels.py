@@ -46,6 +46,15 @@ class GuestRecipient:
 
     address: str
     unsubscribe_url: str
+    """Empty for the sign-in link of an existing account."""
+
+
+@dataclass(frozen=True, slots=True)
+class EmailAttachment:
+    """A plain text file."""
+
+    name: str
+    text: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +70,7 @@ class OutgoingNotification:
     """None for the operator."""
     is_obsolete: bool = False
     """Whether to discard it unsent, for example because the order was erased or consent is missing."""
+    attachments: tuple[EmailAttachment, ...] = ()
 
 
 class NotificationDeliveryError(Exception):
@@ -153,7 +163,11 @@ class EmailChannel:
         message["Message-ID"] = f"<{digest}@{context.config.email.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
         message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
-        if notification.recipient is not None:  # One-click unsubscribing (RFC 8058)
+        for attachment in notification.attachments:
+            message.add_attachment(attachment.text, filename=attachment.name, cte="quoted-printable")
+        if (
+            notification.recipient is not None and notification.recipient.unsubscribe_url
+        ):  # One-click unsubscribing (RFC 8058)
             message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(notification.recipient.unsubscribe_url)}>")
             message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
         return message

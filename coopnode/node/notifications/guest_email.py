@@ -21,10 +21,13 @@ def address_to_guest(
     subscription_id: bytes,
     address: str,
     url: str,
+    *,
+    is_confirmation: bool = False,
 ) -> OutgoingNotification | None:
     """Return the email for a guest in the current locale, or None if their consent does not cover it.
 
-    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent.
+    For the event `CONSENT_REQUEST_EVENT`, the notification's text is replaced by the request for consent, unless it
+    *is_confirmation* of an order and contains nothing that the guest wrote. The request then follows the text.
     """
     is_request = notification.body["event"] == CONSENT_REQUEST_EVENT
     required = EmailConsent.PENDING if is_request else EmailConsent.CONFIRMED
@@ -34,9 +37,15 @@ def address_to_guest(
     unsubscribe_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
     subject, paragraphs = notification.subject, [notification.body["text"], _("Unsubscribe:")]
     if is_request:
-        subject = _("Confirm your email address for {name}", name=context.require_membership().roster.name)
+        if is_confirmation:
+            introduction = [notification.body["text"], _("To view your order and get updates, confirm your address:")]
+        else:
+            subject = _("Confirm your email address for {name}", name=context.require_membership().roster.name)
+            introduction = [
+                _("This address was entered for an order, goal room or report. To get updates, confirm here:")
+            ]
         paragraphs = [
-            _("This address was entered for an order, goal room or report. To get updates, confirm here:"),
+            *introduction,
             url + email_consent.make_link_path(context, EmailLinkPurpose.CONFIRM, subscription),
             _("If you did not expect this, ignore this email. You can also block your address on this site:"),
         ]
@@ -47,9 +56,18 @@ def address_to_guest(
 def address_receipt(
     context: NodeContext, notification: OutgoingNotification, address: str, url: str
 ) -> OutgoingNotification:
-    """Return the email that acknowledges a withdrawal. It needs no consent; see `email_consent.reserve_receipt`."""
+    """Return a single email that needs no consent, with a link to block the address. The caller applies the limits."""
     subscription = email_consent.identify_subscription(context, b"", address)
     block_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
     notice = _("If you did not expect this, ignore this email. You can also block your address on this site:")
     body = notification.body | {"text": f"{notification.body['text']}\n\n{notice} {block_url}"}
     return replace(notification, body=body, recipient=GuestRecipient(address, block_url))
+
+
+def address_sign_in_link(
+    tx: Transaction, context: NodeContext, notification: OutgoingNotification, address: str, url: str
+) -> OutgoingNotification:
+    """Return the email with a sign-in link. Someone without an account can block their address from it."""
+    if tx.buyer_users.find(address) is None:
+        return address_receipt(context, notification, address, url)
+    return replace(notification, recipient=GuestRecipient(address, ""))

@@ -1,7 +1,7 @@
 """Order notifications for the node's operator and for guest buyers.
 
 Notifications pass through third-party servers, so they name neither the products nor the buyer and only link to the
-order. Goal room notifications are built in a separate module.
+order. The exception is a guest's order confirmation. Goal room notifications are built in a separate module.
 """
 
 from __future__ import annotations
@@ -10,10 +10,12 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.node.notifications import goal_rooms, guest_email, moderation, withdrawals
+from coopnode.node.notifications import goal_rooms, guest_email, moderation, order_confirmation, withdrawals
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.guests import email_limits
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.sales.guests.email_limits import EmailTopic
@@ -28,6 +30,8 @@ from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 MAX_NOTIFICATION_AGE_MS = 7 * DAY_MS
 """Undelivered notifications older than this are dropped."""
+_FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
+_OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
 
 
 def get_due_notifications(
@@ -51,9 +55,14 @@ def get_due_notifications(
             notification = _build_license_notification(context, notice, url)
         else:
             order_row = tx.orders.get(notice.thread_id, notice.side)
-            notification = (
-                None if order_row is None else _build_order_notification(tx, context, notice, order_row, catalog, url)
-            )
+            if order_row is None:
+                notification = None
+            elif notice.side != GUEST_SIDE:
+                notification = _build_order_notification(context, notice, order_row, catalog, url)
+            elif _is_waiting_for_sellers(tx, context, notice, order_row):
+                continue
+            else:
+                notification = _build_guest_email(tx, context, notice, order_row, catalog, url)
         # If left in the queue, obsolete notifications would fill every batch and hold up newer ones.
         notifications.append(
             notification or OutgoingNotification(str(notice.notification_id), {}, "", is_obsolete=True)
@@ -67,44 +76,15 @@ def mark_sent(tx: Transaction, _: NodeContext, notification_id: str, channel: De
 
 
 def _build_order_notification(
-    tx: Transaction,
-    context: NodeContext,
-    notice: NotificationRow,
-    order_row: OrderRow,
-    catalog: CatalogReader,
-    url: str,
-) -> OutgoingNotification | None:
-    """Build an order notification. Returns None for a guest who may not be emailed."""
-    membership = context.require_membership()
-    recipient, page_url, language = (
-        "",
-        f"{url}/admin/orders/{notice.thread_id.hex()}?side={notice.side}",
-        i18n.get_locale(),
-    )
-    if notice.side == GUEST_SIDE:
-        recipient, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
-        language = i18n.find_supported_locale([language.partition("-")[0].lower()]) or i18n.ENGLISH
-        access_token = order_notifications.get_access_token(tx, context, order_row.cart_id)
-        page_url = f"{url}/order/{access_token}" if access_token else ""
-    with i18n.use_locale(language):
-        summary = (
-            ""
-            if notice.event_kind == CONSENT_REQUEST_EVENT
-            else order_descriptions.format_notification(
-                notice.event_kind,
-                order_notifications.get_order_side(notice.side),
-                number=order_row.number,
-                name=catalog.get_member_name(order_row.member_id),
-            )
-        )
-        link_label = (
-            _("Track your order here (do not share this link):") if recipient else _("View details in your dashboard:")
-        )
-    notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+    context: NodeContext, notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader, url: str
+) -> OutgoingNotification:
+    """Build an order notification for the operator."""
+    membership, summary = context.require_membership(), _summarize(notice, order_row, catalog)
+    page_url = f"{url}/admin/orders/{notice.thread_id.hex()}?side={notice.side}"
     body = {
-        "id": notification_id,
+        "id": _get_notification_id(notice),
         "kind": "order",
-        "text": f"{summary}\n\n{link_label} {page_url}" if page_url else summary,
+        "text": f"{summary}\n\n{_('View details in your dashboard:')} {page_url}",
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),
@@ -114,11 +94,60 @@ def _build_order_notification(
         "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }
-    notification = OutgoingNotification(notification_id, body, summary)
-    if notice.side != GUEST_SIDE:
-        return notification
-    with i18n.use_locale(language):
-        return guest_email.address_to_guest(tx, context, notification, order_row.cart_id or b"", recipient, url)
+    return OutgoingNotification(_get_notification_id(notice), body, summary)
+
+
+def _is_waiting_for_sellers(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, order_row: OrderRow
+) -> bool:
+    """Return whether a checkout's first email should wait for an answer that is about to arrive."""
+    return (
+        notice.event_kind in _FIRST_EMAIL_EVENTS
+        and context.env.now_ms() < notice.at_ms + order_notifications.FIRST_EMAIL_WAIT_MS
+        and any(row.status in _OPEN_STATUSES for row in tx.orders.list_by_cart(order_row.cart_id or b""))
+    )
+
+
+def _build_guest_email(
+    tx: Transaction,
+    context: NodeContext,
+    notice: NotificationRow,
+    order_row: OrderRow,
+    catalog: CatalogReader,
+    url: str,
+) -> OutgoingNotification | None:
+    """Build an order confirmation or update. Returns None for a guest who may not be emailed."""
+    customer, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
+    checkout_id, is_verified = order_row.cart_id or b"", notice.event_kind != CONSENT_REQUEST_EVENT
+    rows = tx.orders.list_by_cart(checkout_id) if notice.event_kind in _FIRST_EMAIL_EVENTS else [order_row]
+    is_confirmation = bool(rows) and notice.event_kind in (*_FIRST_EMAIL_EVENTS, OrderEventKind.ACCEPT)
+    with i18n.use_locale(i18n.find_supported_locale([language.partition("-")[0].lower()]) or i18n.ENGLISH):
+        if is_confirmation:
+            content = order_confirmation.build_confirmation(tx, context, rows, is_verified=is_verified)
+        elif rows:
+            summary = _summarize(notice, order_row, catalog)
+            content = order_confirmation.OrderEmail(summary, summary)
+        else:
+            return None
+        text, access_token = content.text, order_notifications.get_access_token(tx, context, checkout_id)
+        if is_verified and access_token:
+            text += f"\n\n{_('Track your order here (do not share this link):')} {url}/order/{access_token}"
+        body = {"text": text, "event": notice.event_kind}
+        email = OutgoingNotification(
+            _get_notification_id(notice), body, content.subject, attachments=content.attachments
+        )
+        return guest_email.address_to_guest(
+            tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation
+        )
+
+
+def _summarize(notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader) -> str:
+    side, name = order_notifications.get_order_side(notice.side), catalog.get_member_name(order_row.member_id)
+    return order_descriptions.format_notification(notice.event_kind, side, number=order_row.number, name=name)
+
+
+def _get_notification_id(notice: NotificationRow) -> str:
+    return f"{notice.notification_id}.{notice.thread_id.hex()}"
 
 
 def _build_license_notification(context: NodeContext, notice: NotificationRow, url: str) -> OutgoingNotification:

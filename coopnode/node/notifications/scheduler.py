@@ -34,12 +34,13 @@ from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
 with lazy_imports():
     from coopnode.governance import views
-    from coopnode.node.notifications import moderation, orders, procedure, reconvene
+    from coopnode.node.notifications import moderation, orders, procedure, reconvene, sign_in_links
 
 log = logging.getLogger(__name__)
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
 VOTES_POLL_INTERVAL_S, ORDERS_POLL_INTERVAL_S, CERTIFICATE_POLL_INTERVAL_S = 60.0, 5.0, 5.0
+SIGN_IN_POLL_INTERVAL_S = 2.0
 FIRST_RETRY_MS, MAX_RETRY_MS = 60_000, 3_600_000
 
 
@@ -158,11 +159,18 @@ MODERATION_SOURCE = NotificationSource(
 ORDER_SOURCE = NotificationSource(
     lambda *args: orders.get_due_notifications(*args), lambda *args: orders.mark_sent(*args), ORDERS_POLL_INTERVAL_S
 )
+SIGN_IN_SOURCE = NotificationSource(
+    lambda *args: sign_in_links.get_due_emails(*args),
+    lambda *args: sign_in_links.mark_sent(*args),
+    SIGN_IN_POLL_INTERVAL_S,
+)
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
     """Send due notifications on all configured channels until canceled."""
     sources = [VOTE_SOURCE, MODERATION_SOURCE, ORDER_SOURCE, SECURITY_SOURCE]
+    if node.context.config.smtp_server:
+        sources.append(SIGN_IN_SOURCE)
     if node.context.config.backup_passphrase:
         get_due = partial(backups.get_due_warnings, node.backups)
         sources.append(NotificationSource(get_due, backups.mark_warning_sent, VOTES_POLL_INTERVAL_S))

@@ -87,11 +87,13 @@ def check_out(
     destination: Mapping[str, Any],
     *,
     seat: int = buyer_automation.GUEST_SEAT,
+    verified_email: str = "",
 ) -> tuple[bool, PostCommit]:
     """Check out a cart by sending a quote request to every seller.
 
     Return whether the checkout is new, and the work to do after the transaction commits. Nothing is sent if the access
-    token was already used, or if InvalidInputError or NodeError is raised.
+    token was already used, or if InvalidInputError or NodeError is raised. *verified_email* is the lowercase address of
+    a buyer who is signed in, which needs no confirmation.
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
     if tx.orders.list_by_cart(checkout_id):
@@ -123,7 +125,9 @@ def check_out(
             payment_method=draft.payment_method,
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
-        order_notifications.request_email_consent(tx, context, checkout_id, access_token, customer["email"])
+        order_notifications.save_access_token(tx, context, checkout_id, access_token)
+        is_verified = customer["email"].lower() == verified_email
+        order_notifications.queue_first_email(tx, context, checkout_id, customer["email"], is_verified=is_verified)
     return True, mailbox.post_commit
 
 
@@ -250,6 +254,7 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
                 mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
             )
         tx.orders.delete_price_limit(row.thread_id)
+        tx.buyer_accounts.delete_checkout(row.cart_id)
         tx.orders.revoke_guest_access(row.thread_id)
         tx.notifications.delete_for_order(row.thread_id, GUEST_SIDE)
         if not guest_retention.is_own_sale(tx, row.thread_id):

@@ -1,4 +1,4 @@
-"""Delete guests' order data after the retention period.
+"""Delete guests' order data and unused buyer accounts after their retention periods.
 
 If the seller is this node's own member, the seller's record is kept, as the law requires.
 """
@@ -14,6 +14,12 @@ from coopnode.storage.tables.orders import GUEST_SIDE
 DAY_MS = 24 * 3600 * 1000
 INACTIVE_DAYS = 180
 """An order with no activity for this long counts as ended, since few buyers confirm receipt."""
+ACCOUNT_INACTIVE_DAYS = 730
+"""A buyer account is deleted after this long without a sign-in. Until then it keeps its orders."""
+SESSION_MAX_AGE_MS = 30 * DAY_MS
+"""How long a buyer stays signed in."""
+_SIGN_IN_REQUEST_RETENTION_MS = DAY_MS // 24
+"""Requests for sign-in links count toward an hourly quota."""
 
 
 def get_cutoffs_ms(context: NodeContext) -> tuple[int, int]:
@@ -23,7 +29,11 @@ def get_cutoffs_ms(context: NodeContext) -> tuple[int, int]:
 
 
 def purge_expired_guests(mailbox: MessageBox) -> None:
-    """Delete guest orders that are past the configured retention period."""
+    """Delete inactive accounts, and the guest orders that are past the configured retention period."""
+    users, now_ms = mailbox.tx.buyer_users, mailbox.context.env.now_ms()
+    users.delete_expired(now_ms - _SIGN_IN_REQUEST_RETENTION_MS, now_ms - SESSION_MAX_AGE_MS)
+    for account_id in users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS):
+        users.delete_account(account_id)
     expired = mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context))
     for thread_id in expired:
         mailbox.tx.orders.delete_price_limit(thread_id)

@@ -1,8 +1,8 @@
 """Double opt-in and unsubscribing for all email to guests.
 
-Anyone can type any address, so a guest's address gets one request for consent, without user-supplied text, and nothing
-else until its owner confirms, except the acknowledgment of a withdrawal. A *subscription* covers one checkout, one
-report, or one guest in one goal room. The notification scheduler enforces its state when it sends.
+Anyone can type any address, so a guest's address gets one request for consent, without the guest's text, and nothing
+else until its owner confirms, except sign-in links and acknowledgments of withdrawal. A *subscription* covers one
+checkout, one report, or one guest in one goal room. The notification scheduler enforces its state when it sends.
 """
 
 from __future__ import annotations
@@ -63,12 +63,22 @@ def request_consent(
     """
     if not context.config.smtp_server or not is_email_address(address):
         return
+    if admit_first_email(tx, context, subscription_id, address):
+        address_key = identify_subscription(context, subscription_id, address).address_key
+        tx.email_subscriptions.add(subscription_id, address_key, EmailConsent.PENDING)
+        channels = frozenset({DeliveryChannel.EMAIL})
+        tx.notifications.add(thread_id, scope, CONSENT_REQUEST_EVENT, context.env.now_ms(), channels)
+
+
+def admit_first_email(tx: Transaction, context: NodeContext, subscription_id: bytes, address: str) -> bool:
+    """Return whether an unconfirmed address may get one more email, and if so count it."""
     table, now_ms = tx.email_subscriptions, context.env.now_ms()
     address_key = identify_subscription(context, subscription_id, address).address_key
     is_limited = table.count_requests(address_key, now_ms - DAY_MS) >= MAX_REQUESTS_PER_DAY
     if not is_limited and not table.is_blocked(address_key, now_ms):
-        table.add(subscription_id, address_key, now_ms)
-        tx.notifications.add(thread_id, scope, CONSENT_REQUEST_EVENT, now_ms, frozenset({DeliveryChannel.EMAIL}))
+        table.record_request(address_key, subscription_id, now_ms)
+        return True
+    return False
 
 
 def reserve_receipt(tx: Transaction, context: NodeContext, address: str) -> bool:

@@ -10,7 +10,7 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.limits import RELAY_RETENTION_MS
-from coopnode.sales.cart.guest_retention import DAY_MS, INACTIVE_DAYS
+from coopnode.sales.cart.guest_retention import ACCOUNT_INACTIVE_DAYS, DAY_MS, INACTIVE_DAYS, SESSION_MAX_AGE_MS
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.storage import Transaction
 
@@ -65,8 +65,18 @@ def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
         "closed.",
         days=days,
     )
+    account = Message(
+        "If you create an account, {name} stores your email address, contact details, addresses, lists and passkeys, "
+        "and keeps your orders until you delete the account or have not signed in for {days} days. A cookie keeps you "
+        "signed in for {session_days} days.",
+        name=config.name,
+        days=ACCOUNT_INACTIVE_DAYS,
+        session_days=SESSION_MAX_AGE_MS // DAY_MS,
+    )
+    has_accounts = config.smtp_server or tx.buyer_users.has_any()
     return [
         PrivacyFact(Message("Orders"), orders),
+        *([PrivacyFact(Message("Your account"), account)] if has_accounts else []),
         PrivacyFact(Message("Sellers"), sellers),
         PrivacyFact(Message("Invoices"), own_sales),
         PrivacyFact(Message("Goal rooms"), rooms),

@@ -52,7 +52,7 @@ def find_guest_orders(mailbox: MessageBox, number: str, email: str) -> list[Orde
     return [
         row
         for row in (mailbox.tx.orders.list_guest_orders_by_number(number) if number and email else ())
-        if loading.load_guest_contact(mailbox, row.thread_id)[0].casefold() == email.casefold()
+        if loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email.casefold()
     ]
 
 
@@ -108,7 +108,7 @@ def _reserve_receipt(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
         return False
     consent = mailbox.tx.email_subscriptions.get_consent(row.cart_id)
     is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
-    if is_confirmed and email.casefold() == loading.load_guest_contact(mailbox, row.thread_id)[0].casefold():
+    if is_confirmed and email.casefold() == loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold():
         return True
     return email_consent.reserve_receipt(mailbox.tx, mailbox.context, email)
 

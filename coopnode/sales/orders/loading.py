@@ -32,14 +32,13 @@ def reduce_thread(thread: MessageThread) -> OrderState | None:
     return order_reducer.reduce_order(messages) if messages else None
 
 
-def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[str, str]:
-    """Return the email address and language tag that a guest of this node entered, unvalidated, or empty strings."""
+def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[CustomerDetails, str]:
+    """Return the details and the language tag that a guest of this node entered. The address is not validated."""
     order = reduce_thread(mailbox.load_thread(thread_id))
     if order is None:
-        return "", ""
-    return str(load_guest_details(mailbox, thread_id, order).get("email", "")), str(
-        (order.request or {}).get("language", "")
-    )
+        return CustomerDetails(), ""
+    language = str((order.request or {}).get("language", ""))
+    return _parse_customer(load_guest_details(mailbox, thread_id, order)), language
 
 
 def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> dict[str, Any]:
@@ -60,8 +59,12 @@ def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
 
 def load_customer_details(mailbox: MessageBox, order: OrderState) -> CustomerDetails:
     """Return the order's customer data without unknown or malformed fields, which another node may send."""
+    return _parse_customer(load_customer(mailbox, order))
+
+
+def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:
     fields = {}
-    for name, value in load_customer(mailbox, order).items():
+    for name, value in customer.items():
         with suppress(ProtocolError, msgspec.ValidationError):
             events.validate_private_fields({name: value})
             fields[name] = getattr(msgspec.convert({name: value}, CustomerDetails), name)

@@ -14,6 +14,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
+from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -61,6 +62,11 @@ EXPIRY_EVENT = "expiry"
 """Pseudo event for an order that the seller's node has ended."""
 PROPOSAL_EVENT = "amendment_proposal"
 """Pseudo event for an amendment that needs the buyer's consent."""
+CHECKOUT_EVENT = "checkout"
+"""Pseudo event for the first email about a checkout whose address is already verified."""
+FIRST_EMAIL_WAIT_MS = 30_000
+"""How long a checkout's first email waits for the sellers' answers, so that it can confirm all orders at once."""
+_EMAIL_ONLY = frozenset({DeliveryChannel.EMAIL})
 
 
 def queue_order_notifications(
@@ -83,6 +89,8 @@ def queue_order_notifications(
         recipient == GUEST_SIDE and mailbox.tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.CONFIRMED
     )
     for event in counterparty_events[processed_count:]:
+        if is_opted_in and event.kind is OrderEventKind.ACCEPT and _is_first_email_queued(mailbox.tx, checkout_id):
+            continue  # that email will report it
         if event.reason is None and event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
@@ -132,19 +140,40 @@ def purge_notifications(mailbox: MessageBox) -> None:
 # Email to guests
 
 
-def request_email_consent(
-    tx: Transaction, context: NodeContext, checkout_id: bytes, access_token: str, email: str
-) -> None:
-    """Ask a guest whether they want email about a checkout, and store its access token for the links in it.
-
-    The token is encrypted so that database access alone does not reveal it.
-    """
+def save_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes, access_token: str) -> None:
+    """Store a checkout's access token for links to it, encrypted so that database access alone does not reveal it."""
     encrypted = keystore.encrypt_secret(
         context.keys, access_token.encode(), _token_context(checkout_id), context.env.random_bytes
     )
     tx.notifications.save_guest_token(checkout_id, encrypted)
-    first = tx.orders.list_by_cart(checkout_id)[0]
-    email_consent.request_consent(tx, context, checkout_id, email, first.thread_id, GUEST_SIDE)
+
+
+def queue_first_email(
+    tx: Transaction, context: NodeContext, checkout_id: bytes, email: str, *, is_verified: bool
+) -> None:
+    """Queue a checkout's confirmation. Unless the address is verified, it is also the request for consent."""
+    thread_id = tx.orders.list_by_cart(checkout_id)[0].thread_id
+    if not is_verified:
+        email_consent.request_consent(tx, context, checkout_id, email, thread_id, GUEST_SIDE)
+        return
+    address_key = email_consent.identify_subscription(context, checkout_id, email).address_key
+    tx.email_subscriptions.add(checkout_id, address_key, EmailConsent.CONFIRMED)
+    tx.notifications.add(thread_id, GUEST_SIDE, CHECKOUT_EVENT, context.env.now_ms(), _EMAIL_ONLY)
+
+
+def queue_missed_confirmations(tx: Transaction, context: NodeContext, checkout_id: bytes) -> None:
+    """Queue the confirmations of the orders that were accepted after the first email and before the opt-in."""
+    for row in tx.orders.list_by_cart(checkout_id):
+        order = loading.reduce_thread(MessageBox(tx, context).load_thread(row.thread_id))
+        for event in () if order is None else order.history:
+            is_late = event.message.sent_at_ms >= row.created_at_ms + FIRST_EMAIL_WAIT_MS
+            if event.kind is OrderEventKind.ACCEPT and event.reason is None and is_late:
+                tx.notifications.add(row.thread_id, GUEST_SIDE, event.kind.value, context.env.now_ms(), _EMAIL_ONLY)
+
+
+def _is_first_email_queued(tx: Transaction, checkout_id: bytes | None) -> bool:
+    rows = tx.orders.list_by_cart(checkout_id or b"")
+    return any(tx.notifications.has_unsent_email(row.thread_id, GUEST_SIDE, CHECKOUT_EVENT) for row in rows)
 
 
 def review_confirmed_checkout(tx: Transaction, checkout_id: bytes) -> None:

@@ -26,13 +26,11 @@ class EmailSubscriptionTable:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
 
-    def add(self, subscription_id: bytes, address_key: str, now_ms: int) -> None:
-        """Store a pending subscription, and count it as a request to the address."""
+    def add(self, subscription_id: bytes, address_key: str, consent: EmailConsent) -> None:
+        """Store a subscription."""
         self._db.execute(
-            "INSERT OR REPLACE INTO email_subscriptions VALUES (?, ?, ?)",
-            (subscription_id, address_key, EmailConsent.PENDING),
+            "INSERT OR REPLACE INTO email_subscriptions VALUES (?, ?, ?)", (subscription_id, address_key, consent)
         )
-        self.record_request(address_key, subscription_id, now_ms)
 
     def record_request(self, address_key: str, request_id: bytes, now_ms: int) -> None:
         """Count an email to an address that has not been confirmed."""

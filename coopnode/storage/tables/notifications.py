@@ -65,6 +65,11 @@ class NotificationTable:
         ).fetchone()
         return row is not None
 
+    def has_unsent_email(self, thread_id: bytes, side: str, event_kind: str) -> bool:
+        """Return whether an email of this kind is queued for the order."""
+        sql = "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND event_kind = ? AND email_sent = 0"
+        return self._db.execute(sql, (thread_id, side, event_kind)).fetchone() is not None
+
     def list_undelivered(self, channel: DeliveryChannel, since_ms: int, limit: int = 100) -> list[NotificationRow]:
         """Return the notifications since *since_ms* that have not been delivered through a channel, oldest first.
 

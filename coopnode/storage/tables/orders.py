@@ -438,10 +438,12 @@ class OrderTable:
 
         These are orders last updated before *inactive_before_ms*, and closed orders last updated before
         *ended_before_ms*. A closed order also qualifies once the guest's link is revoked and all its messages are
-        delivered.
+        delivered. Orders in a buyer's account never do.
         """
         rows = self._db.execute(
-            "SELECT thread FROM orders WHERE side = 'guest' AND (updated_at_ms < ?"
+            "SELECT thread FROM orders WHERE side = 'guest'"
+            " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
+            " AND (updated_at_ms < ?"
             " OR status NOT IN ('ordered', 'accepted', 'shipped') AND (updated_at_ms < ?"
             "  OR cart_id IS NULL AND NOT EXISTS ("
             "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",

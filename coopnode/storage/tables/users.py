@@ -42,11 +42,43 @@ class PasskeyRow:
     """When the last accepted challenge was issued."""
 
 
-class UserTable:
-    """Access to the `users` and `passkeys` tables."""
+class PasskeyTable:
+    """Access to the passkeys of one kind of user."""
+
+    _passkey_table: str
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
+
+    def save_passkey(self, passkey: PasskeyRow) -> None:
+        """Insert or replace a passkey."""
+        self._db.execute(f"INSERT OR REPLACE INTO {self._passkey_table} VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(passkey))
+
+    def get_passkey(self, credential_id: bytes) -> PasskeyRow | None:
+        """Return the passkey with this ID, or None."""
+        row = self._db.execute(
+            f"SELECT * FROM {self._passkey_table} WHERE credential_id = ?", (credential_id,)
+        ).fetchone()
+        return None if row is None else PasskeyRow(*row)
+
+    def list_passkeys(self, user_id: int) -> list[PasskeyRow]:
+        """Return a user's passkeys, by label."""
+        rows = self._db.execute(
+            f"SELECT * FROM {self._passkey_table} WHERE user_id = ? ORDER BY label, credential_id", (user_id,)
+        )
+        return [PasskeyRow(*row) for row in rows]
+
+    def delete_passkey(self, user_id: int, credential_id: bytes) -> None:
+        """Delete a passkey if it belongs to this user."""
+        self._db.execute(
+            f"DELETE FROM {self._passkey_table} WHERE user_id = ? AND credential_id = ?", (user_id, credential_id)
+        )
+
+
+class UserTable(PasskeyTable):
+    """Access to the `users` and `passkeys` tables."""
+
+    _passkey_table = "passkeys"
 
     def add(self, user_id: int, username: str, role: str, *, can_vote: bool) -> UserRow:
         """Store a new user without credentials."""
@@ -86,21 +118,3 @@ class UserTable:
     def _select(self, clause: str, *parameters: object) -> list[UserRow]:
         rows = self._db.execute(f"SELECT * FROM users {clause}", parameters)
         return [UserRow(row[0], row[1], row[2], bool(row[3]), bool(row[4]), *row[5:]) for row in rows]
-
-    def save_passkey(self, passkey: PasskeyRow) -> None:
-        """Insert or replace a passkey."""
-        self._db.execute("INSERT OR REPLACE INTO passkeys VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(passkey))
-
-    def get_passkey(self, credential_id: bytes) -> PasskeyRow | None:
-        """Return the passkey with this ID, or None."""
-        row = self._db.execute("SELECT * FROM passkeys WHERE credential_id = ?", (credential_id,)).fetchone()
-        return None if row is None else PasskeyRow(*row)
-
-    def list_passkeys(self, user_id: int) -> list[PasskeyRow]:
-        """Return a user's passkeys, by label."""
-        rows = self._db.execute("SELECT * FROM passkeys WHERE user_id = ? ORDER BY label, credential_id", (user_id,))
-        return [PasskeyRow(*row) for row in rows]
-
-    def delete_passkey(self, user_id: int, credential_id: bytes) -> None:
-        """Delete a passkey if it belongs to this user."""
-        self._db.execute("DELETE FROM passkeys WHERE user_id = ? AND credential_id = ?", (user_id, credential_id))

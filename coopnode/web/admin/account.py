@@ -70,11 +70,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             passkey = await asyncio.to_thread(
                 passkeys.verify_registration,
                 admin.node.context,
-                admin.get_user(request),
+                admin.get_user(request).user_id,
                 form.get("passkey", ""),
                 purpose=purpose,
                 origin=request.headers.get("Origin", ""),
-                label=form.get("label", "").strip() or _describe_user_agent(request.headers.get("User-Agent", "")),
+                label=form.get("label", "").strip() or describe_user_agent(request.headers.get("User-Agent", "")),
             )
 
             def add(tx: Transaction, _user: UserRow) -> None:
@@ -185,7 +185,7 @@ async def _render_account(admin: AdminAuth, request: web.Request, errors: FormEr
         sessions = [
             {
                 "id": session.token_hash.hex(),
-                "device": _describe_user_agent(session.device),
+                "device": describe_user_agent(session.device),
                 "idle_s": (now_ms - session.last_seen_ms) // 1_000,
                 "created_at_ms": session.created_at_ms,
                 "is_current": session == current.session,
@@ -196,7 +196,7 @@ async def _render_account(admin: AdminAuth, request: web.Request, errors: FormEr
         return {
             "sessions": sessions,
             "passkeys": tx.users.list_passkeys(user.user_id),
-            "user_handle": passkeys.get_user_handle(context, user).hex(),
+            "user_handle": passkeys.get_user_handle(context, user.user_id).hex(),
             "recovery_code_count": len(user.recovery_codes.split()),
             "errors": errors,
             **admin.build_credential_context(token),
@@ -212,7 +212,7 @@ def _parse_id(form: Form) -> bytes:
         return b""
 
 
-def _describe_user_agent(agent: str) -> str:
+def describe_user_agent(agent: str) -> str:
     """Return the browser and operating system named in a User-Agent header."""
     browsers = ("Edg", "OPR", "Firefox", "Chrome", "Safari")
     systems = ("Android", "iPhone", "iPad", "Windows", "Mac OS", "Linux")

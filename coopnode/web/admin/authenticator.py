@@ -96,11 +96,13 @@ class Authenticator:
 
     async def _check_passkey(self, request: web.Request, response: str, purpose: str) -> Authentication:
         node, origin = self._node, request.headers.get("Origin", "")
-        passkey = await node.read(passkeys.verify_assertion, node.context, response, purpose=purpose, origin=origin)
+        passkey = await node.read(
+            lambda tx: passkeys.verify_assertion(tx.users, node.context, response, purpose=purpose, origin=origin)
+        )
 
         def accept(tx: Transaction) -> UserRow | None:
             assert passkey is not None
-            return tx.users.get(passkey.user_id) if passkeys.record_use(tx, passkey) else None
+            return tx.users.get(passkey.user_id) if passkeys.record_use(tx.users, passkey) else None
 
         user = None if passkey is None else await node.write(accept)
         if user is None or user.is_disabled:

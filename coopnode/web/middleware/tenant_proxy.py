@@ -190,6 +190,7 @@ def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[
         admin_sessions.get_device_cookie_name(member_id),
         templates.get_cart_cookie_name(member_id),
         templates.get_orders_cookie_name(member_id),
+        templates.get_buyer_cookie_name(member_id),
         templates.get_return_cookie_name(member_id),
     )
     cookies = "; ".join(f"{name}={request.cookies[name]}" for name in allowed_cookies if name in request.cookies)

@@ -28,7 +28,7 @@ CLIENT_GONE_STATUS = "client_closed"
 KIND_BY_PATH_PREFIX = {
     **dict.fromkeys(("api", "coop", "gossip", "list", "admin"), ""),
     **dict.fromkeys(("healthz", "readyz", "metrics"), "monitoring"),
-    **dict.fromkeys(("cart", "order"), "checkout"),
+    **dict.fromkeys(("cart", "order", "account"), "checkout"),
     **dict.fromkeys(("room", "calendar", "goal"), "room"),
     **dict.fromkeys(("static", "theme", "image", "images"), "static"),
     "circuit": "gossip",

@@ -38,6 +38,15 @@ class BuyerOrderStatus:
     text: str
 
 
+@dataclass(frozen=True, slots=True)
+class OrderMilestone:
+    """A step in an order's timeline."""
+
+    label: str
+    at_ms: int | None
+    """None if it is still to come."""
+
+
 def format_unavailable_reason(reason: str, available: Quantity) -> str:
     """Explain why a cart line cannot be supplied as requested."""
     quantity = format_number(available)
@@ -141,6 +150,34 @@ def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
     return _("Your order is being prepared for shipping.")
 
 
+def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
+    """Return the steps that an order has reached, in their order, and then those that remain."""
+    times_ms = {event.action: event.sent_at_ms for event in order.history if event.rejection_reason is None}
+    is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup" and not order.collector
+    is_finished = order.status in ("received", "completed")
+    first_shipment_ms = next((event.sent_at_ms for event in order.history if event.action == "shipment"), None)
+    shipped_label = _("Ready for pickup") if is_pickup else _("Shipped")
+    if order.status == "accepted" and order.shipments:
+        shipped_label = _("Partly ready for pickup") if is_pickup else _("Partly shipped")
+    steps = [
+        OrderMilestone(_("Order placed"), times_ms.get("place_order")),
+        OrderMilestone(_("Confirmed by the seller"), times_ms.get("accept")),
+        OrderMilestone(shipped_label, first_shipment_ms if order.shipments else None),
+        OrderMilestone(
+            _("Picked up") if is_pickup else _("Received"),
+            times_ms.get("receive", times_ms.get("shipment")) if is_finished else None,
+        ),
+    ]
+    reached = [step for step in steps if step.at_ms is not None]
+    # The buyer's and the seller's clocks may differ, so only the payment is placed by its time.
+    if order.payment.status == "paid" and (paid_ms := times_ms.get("confirm_payment")):
+        reached.insert(sum((step.at_ms or 0) <= paid_ms for step in reached), OrderMilestone(_("Paid"), paid_ms))
+    if order.status in ("rejected", "canceled"):
+        ended_ms = max(times_ms.get(action, 0) for action in ("request_quote", "reject", "cancel", "withdraw"))
+        return [*reached, OrderMilestone(get_buyer_status(order).name.capitalize(), ended_ms)]
+    return reached + [step for step in steps if step.at_ms is None and not is_finished]
+
+
 # Payment
 
 
@@ -169,6 +206,16 @@ def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
     return [("add", _format_cart_item(offer, offer.quantity)) for offer in offers if offer.cost_minor is not None]
 
 
+def get_reorder_cart_fields(orders: Sequence[CheckoutOrderView]) -> list[tuple[str, str]]:
+    """Return the form fields that add what was requested in these orders to the cart, without delivery services."""
+    return [
+        ("add", f"{order.member}:{item.quantity}:{item.sku}")
+        for order in orders
+        if not order.pickups and not order.is_waiting_for_stops
+        for item in order.requested_items
+    ]
+
+
 def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
     """Return the form fields that add a shopping trip plan's items to the cart, with its shipping or pickup choices."""
     shipping_fields = [
@@ -194,6 +241,8 @@ def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
 FILTERS: dict[str, Callable[..., Any]] = {
     "list_cart_fields": get_list_cart_fields,
     "plan_cart_fields": get_plan_cart_fields,
+    "reorder_cart_fields": get_reorder_cart_fields,
+    "milestones": list_milestones,
     "availability_note": format_unavailable_reason,
     "buyer_status": get_buyer_status,
     "iban": bank_details.format_iban,

@@ -74,8 +74,13 @@ def get_cart_cookie_name(member_id: bytes) -> str:
 
 
 def get_orders_cookie_name(member_id: bytes) -> str:
-    """Return the name of the cookie with a guest's order history, which is scoped to `CART_PATH`."""
+    """Return the name of the cookie with a guest's order history, which is scoped to the cart and the account."""
     return f"orders_{member_id.hex()[:12]}"
+
+
+def get_buyer_cookie_name(member_id: bytes) -> str:
+    """Return the name of a buyer's session cookie, which is scoped to the cart and the account."""
+    return f"buyer_{member_id.hex()[:12]}"
 
 
 def get_return_cookie_name(member_id: bytes) -> str:

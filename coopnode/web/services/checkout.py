@@ -106,6 +106,7 @@ class CheckoutService:
         destination: Mapping[str, Any],
         *,
         seat: int = buyer_automation.GUEST_SEAT,
+        verified_email: str = "",
     ) -> None:
         """Send an order to each seller and wait briefly for their responses.
 
@@ -119,7 +120,16 @@ class CheckoutService:
             await self._checkout_quota.acquire(request)
 
         def place(tx: Transaction) -> tuple[bool, PostCommit]:
-            return checkout.check_out(tx, node.context, access_token, seller_orders, customer, destination, seat=seat)
+            return checkout.check_out(
+                tx,
+                node.context,
+                access_token,
+                seller_orders,
+                customer,
+                destination,
+                seat=seat,
+                verified_email=verified_email,
+            )
 
         if not already_placed and await node.run_action(place):
             await _wait_while(node, lambda tx: _is_response_expected(tx, access_token))

@@ -13,6 +13,8 @@ from collections.abc import Iterator, Sequence
 from aiohttp import web
 from msgspec.structs import replace
 
+from coopnode.accounts.buyers import saved_details
+from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
@@ -43,6 +45,8 @@ from coopnode.web.rendering.templates import CART_PATH, render_page
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop import checkout_form
+from coopnode.web.shop.account.saved_pages import get_checkout_defaults
+from coopnode.web.shop.account.session import BuyerAuth
 from coopnode.web.shop.cart import (
     CHECKOUT_PATH,
     load_cart,
@@ -52,7 +56,6 @@ from coopnode.web.shop.cart import (
     save_cart,
 )
 from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
-from coopnode.web.shop.order_history import remember_checkout
 
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
 
@@ -67,6 +70,8 @@ class _CheckoutState:
     """With the destination and delivery methods of the form."""
     location: SearchLocation | None
     is_member: bool
+    buyer: BuyerSession | None
+    """None unless a buyer with an account orders for themselves."""
     errors: FormErrors = dataclasses.field(default_factory=FormErrors)
     changes: Sequence[Message] = ()
 
@@ -74,12 +79,14 @@ class _CheckoutState:
 class _CheckoutPage:
     def __init__(self, node: NodeRuntime, cache: CatalogCache, service: CheckoutService) -> None:
         self._node, self._cache, self._service = node, cache, service
-        self._auth = AdminAuth(node, cache)
+        self._auth, self._buyer_auth = AdminAuth(node, cache), BuyerAuth(node, cache)
 
     async def show(self, request: web.Request) -> web.Response:
         """Show the checkout form."""
         is_member, context = await self._auth.is_allowed(request, Permission.PURCHASING_WRITE), self._node.context
         form = await self._node.read(_get_defaults, context, load_cart(self._node, request), is_member)
+        if not is_member and (buyer := await self._buyer_auth.find_session(request)):
+            form |= await self._node.read(get_checkout_defaults, buyer.user, request)
         form["access_token"] = cart_checkout.generate_access_token(context.env)
         return await self._render(await self._load_state(request, form, is_member=is_member))
 
@@ -127,7 +134,8 @@ class _CheckoutPage:
             region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
         lookup = await look_up_location(self._node, self._cache, cart.near, get_client_key(request))
-        return _CheckoutState(request, form, cart, lookup.to_location(), is_member)
+        buyer = None if is_member else await self._buyer_auth.find_session(request)
+        return _CheckoutState(request, form, cart, lookup.to_location(), is_member, buyer)
 
     def _build_review(self, tx: Transaction, catalog: CatalogReader, state: _CheckoutState) -> CheckoutReview:
         estimate = self._service.estimate_cart(tx, catalog, state.cart, state.location)
@@ -150,6 +158,8 @@ class _CheckoutPage:
                 "countries": list_countries(addresses.list_country_codes()),
                 "get_address_rules": addresses.get_address_rules,
                 "is_member": state.is_member,
+                "buyer": state.buyer and state.buyer.user,
+                "saved_addresses": saved_details.list_addresses(tx, state.buyer.user.account_id) if state.buyer else {},
                 "retention_days": config.guest_retention_days,
                 "can_email": bool(config.smtp_server) and not state.is_member,
             }
@@ -175,7 +185,10 @@ class _CheckoutPage:
             "return_url": f"{scheme}://{request.host}{RETURN_PATH}",  # where the browser has its cookies
         }
         seat = MEMBER_SEAT if state.is_member else GUEST_SEAT
-        await self._service.place_orders(request, form["access_token"], orders, customer, details, seat=seat)
+        email = "" if state.buyer is None else state.buyer.user.email
+        await self._service.place_orders(
+            request, form["access_token"], orders, customer, details, seat=seat, verified_email=email
+        )
         if state.is_member:
             await self._auth.record_action(request, "cart.place_orders")
 
@@ -191,7 +204,7 @@ class _CheckoutPage:
         response = see_other(f"/order/{access_token}{'/pay' if must_pay else ''}", remaining=str(len(remaining.items)))
         save_cart(node, request, remaining, response)
         if not state.is_member:
-            remember_checkout(node, request, response, access_token)
+            await self._buyer_auth.remember_checkout(request, response, access_token)
         await prepare_payment(node, request, response, access_token)
         return response
 

@@ -41,7 +41,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         """Ask whether to confirm or unsubscribe."""
         purpose, subscription = read_link(request)
         if purpose is EmailLinkPurpose.CONFIRM:
-            await node.read(_get_private_path, node.context, subscription)
+            path = await node.read(_get_private_path, node.context, subscription)
+            return await render(request, "confirm_order" if path.startswith("/order/") else purpose)
         return await render(request, purpose)
 
     async def follow_link(request: web.Request) -> web.Response:
@@ -58,6 +59,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
 def _confirm(tx: Transaction, context: NodeContext, subscription: EmailSubscription) -> str:
     path = _get_private_path(tx, context, subscription)
+    if tx.email_subscriptions.get_consent(subscription.subscription_id) is EmailConsent.PENDING:
+        order_notifications.queue_missed_confirmations(tx, context, subscription.subscription_id)
     email_consent.confirm_subscription(tx, subscription)
     order_notifications.review_confirmed_checkout(tx, subscription.subscription_id)
     return path

@@ -17,7 +17,8 @@ from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.legal.privacy import list_privacy_facts
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.shop import cart, order_history
+from coopnode.web.shop import cart
+from coopnode.web.shop.account.session import ORDERS_COOKIE_MAX_AGE_S
 
 _DAY_S = 86_400
 
@@ -52,7 +53,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
                 "facts": list_privacy_facts(tx, node.context.config) if has_facts else (),
                 "cookie_days": {
                     "cart": cart.CART_COOKIE_MAX_AGE_S // _DAY_S,
-                    "orders": order_history.COOKIE_MAX_AGE_S // _DAY_S,
+                    "orders": ORDERS_COOKIE_MAX_AGE_S // _DAY_S,
                 },
                 "parse_markup": parse_markup,
             }

@@ -94,6 +94,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 "remaining": int(left_in_cart)
                 if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
                 else None,
+                "is_in_account": tx.buyer_accounts.has_checkout(checkout.hash_access_token(access_token)),
                 "retention_days": node.context.config.guest_retention_days,
                 "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout.hash_access_token(access_token))
                 is EmailConsent.PENDING,

@@ -24,7 +24,6 @@ from coopnode.web.shop import (
     guide_pages,
     legal_pages,
     members,
-    order_history,
     orders,
     reports,
     storefronts,
@@ -33,6 +32,7 @@ from coopnode.web.shop import (
 )
 from coopnode.web.shop import checkout as checkout_page
 from coopnode.web.shop import shopping as shopping_pages
+from coopnode.web.shop.account import routes as account_routes
 
 STATIC_FILES = {
     "style.css": "text/css",
@@ -61,7 +61,7 @@ def create_routes(
     yield from checkout_page.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
     yield from withdrawals.create_routes(node, cache)
-    yield from order_history.create_routes(node, cache)
+    yield from account_routes.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)
     yield from email_links.create_routes(node, cache)
     yield from reports.create_routes(node, cache)

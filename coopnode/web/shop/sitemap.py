@@ -36,7 +36,17 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         """Return robots.txt."""
         disallowed = "".join(
             f"Disallow: {path}\n"
-            for path in ("/api/", "/coop/", "/cart", "/order/", "/room/", "/report", "/email/", "/calendar/")
+            for path in (
+                "/api/",
+                "/coop/",
+                "/cart",
+                "/account",
+                "/order/",
+                "/room/",
+                "/report",
+                "/email/",
+                "/calendar/",
+            )
         )
         text = f"User-agent: *\n{disallowed}\nSitemap: {get_site_url(node)}/sitemap.xml\n"
         return web.Response(text=text, content_type="text/plain")

@@ -34,7 +34,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import CART_PATH, render_page
-from coopnode.web.shop.order_history import load_tokens
+from coopnode.web.shop.account.session import BuyerAuth
 
 PATH = f"{CART_PATH}/withdraw"
 """Below the cart, where the browser sends its list of orders. The footer links to the shorter /withdraw."""
@@ -47,7 +47,7 @@ _NOT_FOUND = Message(
 
 def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
     """Return the routes of the withdrawal function."""
-    limiter = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE)
+    limiter, buyer_auth = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE), BuyerAuth(node, cache)
 
     async def redirect(_request: web.Request) -> web.Response:
         """Open the withdrawal function."""
@@ -62,7 +62,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     ) -> web.Response:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = []
-            for token in load_tokens(node, request):
+            for token in buyer_auth.list_recent_checkouts(tx, request):
                 with suppress(NotFoundError):  # erased or expired
                     views = checkout.build_checkout_views(tx, node.context, catalog, token, guests_only=True)
                     orders += [(token, view) for view in views if "withdraw" in view.allowed_actions]

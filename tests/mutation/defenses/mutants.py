@@ -1100,6 +1100,74 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/accounts/buyers/sign_in.py",
+        (
+            "    tx.buyer_users.revoke_links(link.email)",
+            "    pass",
+            "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
+        ),
+        (
+            "if link is None or not hmac.compare_digest(",
+            "if link is None and not hmac.compare_digest(",
+            "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
+        ),
+        (
+            "is_allowed = email_consent.admit_first_email(tx, context, link_id, address)",
+            "is_allowed = True",
+            "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
+        ),
+        (
+            " < MAX_VALID_LINKS",
+            " < 99",
+            "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/notifications/order_confirmation.py",
+        (
+            " if item.title != item.sku)",
+            ")",
+            "unit/web/notifications/test_order_confirmation.py::test_unknown_sku_is_not_repeated_to_an_unconfirmed_address",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/cart/checkout.py",
+        (
+            'customer["email"].lower() == verified_email',
+            "bool(verified_email)",
+            "unit/web/shop/test_account.py::test_only_the_accounts_own_address_needs_no_confirmation",
+        ),
+    ),
+    *_in_file(
+        "coopnode/accounts/buyers/order_history.py",
+        (
+            "if only_own and not is_own:",
+            "if False:",
+            "unit/web/shop/test_account.py::test_account_takes_over_only_its_own_orders",
+        ),
+    ),
+    *_in_file(
+        "coopnode/storage/tables/buyer_accounts.py",
+        (
+            "buyer_addresses WHERE account_id = ? AND id = ?",
+            "buyer_addresses WHERE ? AND id = ?",
+            "unit/web/shop/test_account.py::test_addresses_and_lists_belong_to_one_account",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/shop/account/session.py",
+        (
+            "            csrf.check_csrf_token(session.token, form)",
+            "            pass",
+            "unit/web/shop/test_account.py::test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in",
+        ),
+        (
+            "if fresh and not session.is_fresh:",
+            "if False:",
+            "unit/web/shop/test_account.py::test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in",
+        ),
+    ),
+    *_in_file(
         "coopnode/accounts/passkeys.py",
         (
             "    if stored is None or passkey.challenge_ms <= stored.challenge_ms:",

@@ -47,7 +47,8 @@ class GuestBrowser:
 
     async def post(self, path: str, fields: Any, **headers: str) -> HttpResponse:
         response = await self.shop.request("POST", path, data=fields, headers={**self._headers(), **headers})
-        if match := re.match(rf"{self._cookie_name}=([^;]*); (.*)", response.headers.get("Set-Cookie", "")):
+        cookies = "\n".join(response.headers.getall("Set-Cookie", ()))
+        if match := re.search(rf"{self._cookie_name}=([^;]*); (.*)", cookies):
             self.cart_cookie = match[1].strip('"')
             for part in ("Path=/cart", "HttpOnly", "SameSite=Lax"):
                 assert part in match[2]

@@ -21,6 +21,7 @@ from coopnode.node.hosting.tenants import HostedTenant
 from coopnode.web.admin import tenant_export
 from coopnode.web.middleware import admin_sessions, login_throttle, rate_limit, tenant_proxy
 from tests.support.rpc import rpc
+from tests.unit.web.buyer_browser import BuyerBrowser, enable_email, find_path, take_emails
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
 PUBLIC_PATHS = ("/", "/members", "/votes", "/about", "/policy", "/minutes", "/list", "/rfqs", "/cart", "/nothing")
@@ -207,6 +208,19 @@ async def test_each_tenant_has_its_own_cart(nodes: tuple[RunningNode, RunningNod
     assert "Path=/at/mill/cart;" in f"{set_cookie};"
     assert "Blue jug" in (await host.get("/at/mill/cart", headers={"Cookie": cookie})).text
     assert "Blue jug" not in (await host.get("/cart", headers={"Cookie": cookie})).text
+
+
+async def test_buyer_signs_in_to_a_tenant(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
+    host, tenant, _supervisor = nodes
+    enable_email(tenant)
+    buyer = BuyerBrowser(host)
+    await buyer.post("/at/mill/account/sign-in", {"email": "gil@example.org", "next": "/account/lists"})
+    (email,) = await take_emails(tenant)
+    response = await buyer.post("/at/mill" + find_path(email, "/account/sign-in/"), {})
+    assert response.headers["Location"] == "/at/mill/account/lists"
+    assert {path for _name, path in buyer.jar} == {"/at/mill/account", "/at/mill/cart"}
+    assert "gil@example.org" in (await buyer.get("/at/mill/account/lists")).text
+    assert not await buyer.is_signed_in(), "the host's site has its own accounts"
 
 
 async def test_tenant_over_quota_can_still_delete(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:

@@ -37,14 +37,14 @@ async def running_reminders(net: InMemoryCoop, url: str) -> AsyncIterator[Runnin
 
 
 async def let_scheduler_run(node: RunningNode) -> None:
-    """Wait until the scheduler has made a whole new pass over the four sources on each channel."""
+    """Wait until the scheduler has made a whole new pass over all sources on each channel."""
     send_due, finished = scheduler._send_due, set()
 
     async def record_pass(*arguments: Any) -> None:
         await send_due(*arguments)
         finished.add(asyncio.current_task())
 
-    task_count = 4 * len(get_configured_channels(node.node))
+    task_count = (5 if node.node.context.config.smtp_server else 4) * len(get_configured_channels(node.node))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(scheduler, "_send_due", record_pass)
         await wait_until(lambda: len(finished) == task_count)

@@ -269,7 +269,7 @@ async def test_no_internal_link_is_broken(solo_node: RunningNode) -> None:
         *expected_paths,
         "/login",
         "/static/style.css",
-        "/cart/orders",
+        "/account",
         "/api/v1/votes.ics",
     }
 

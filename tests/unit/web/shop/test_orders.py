@@ -93,14 +93,14 @@ async def test_browser_remembers_its_orders(shop: RunningNode) -> None:
         paths.append(response.headers["Location"].partition("?")[0])
     guest.cookies[cookie_name] += f".<b>.{'A' * 28}"
 
-    response = await guest.get("/cart/orders")
+    response = await guest.get("/account")
     page = parse_page(response)
     assert response.headers["Cache-Control"] == "no-store"
     assert [path for path in page.attribute_values("a", "href") if path in paths] == paths[::-1], "newest first"
     assert "Wheat flour, 1 kg €3.20" in page.text
     assert "Peeled tomatoes" in page.text
-    assert "This browser has no orders" in (await GuestBrowser(shop).page("/cart/orders")).text
-    assert "Max-Age=0" in (await guest.post("/cart/orders/forget", {})).headers["Set-Cookie"]
+    assert "This browser has no orders" in (await GuestBrowser(shop).page("/account")).text
+    assert "Max-Age=0" in (await guest.post("/account/orders/forget", {})).headers["Set-Cookie"]
 
 
 async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:

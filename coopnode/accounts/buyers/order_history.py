@@ -1,0 +1,65 @@
+"""An account's orders. The account holds each checkout's access token, so its pages are the guest's order pages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+
+from coopnode.accounts.buyers import saved_details
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.cart import checkout
+from coopnode.sales.orders import loading
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.orders.rpc_schemas import CustomerDetails
+from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserRow
+
+
+def add_checkouts(
+    tx: Transaction, context: NodeContext, user: BuyerUserRow, access_tokens: Iterable[str], *, only_own: bool = False
+) -> list[str]:
+    """Add guest checkouts to a user's account, and return the tokens of those that were left out.
+
+    With *only_own*, those with another email address are left out, because a browser can be shared. Tokens of erased
+    checkouts are dropped.
+    """
+    left_out: list[str] = []
+    if tx.buyer_users.get(user.user_id) is None:  # deleted since the request began
+        return list(access_tokens)
+    for token in access_tokens:
+        try:
+            first = checkout.list_checkout_orders(tx, token, guests_only=True)[0]
+        except NotFoundError:
+            continue
+        customer, _language = loading.load_guest_contact(MessageBox(tx, context), first.thread_id)
+        is_own = customer.email.lower() == user.email
+        if only_own and not is_own:
+            left_out.append(token)
+            continue
+        checkout_id = checkout.hash_access_token(token)
+        order_notifications.save_access_token(tx, context, checkout_id, token)
+        tx.buyer_accounts.add_checkout(user.account_id, checkout_id, first.created_at_ms)
+        if is_own:
+            user = _complete_account(tx, user, customer)
+    return left_out
+
+
+def list_access_tokens(tx: Transaction, context: NodeContext, account_id: int, page: slice = slice(None)) -> list[str]:
+    """Return the access tokens of an account's checkouts, newest first."""
+    checkout_ids = tx.buyer_accounts.list_checkouts(account_id)[page]
+    tokens = (order_notifications.get_access_token(tx, context, checkout_id) for checkout_id in checkout_ids)
+    return [token for token in tokens if token]
+
+
+def _complete_account(tx: Transaction, user: BuyerUserRow, customer: CustomerDetails) -> BuyerUserRow:
+    """Fill in an account's missing name and address from an order, so that the buyer types them only once."""
+    if not user.name:
+        user = replace(user, name=customer.name, phone=user.phone or customer.phone)
+        tx.buyer_users.save(user)
+    if customer.shipping_address is not None and not saved_details.list_addresses(tx, user.account_id):
+        with suppress(InvalidInputError):
+            saved_details.save_address(tx, user.account_id, customer.shipping_address)
+    return user

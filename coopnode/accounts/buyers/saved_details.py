@@ -1,0 +1,54 @@
+"""An account's addresses and shopping lists."""
+
+from __future__ import annotations
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.sales import addresses
+from coopnode.sales.schemas import PostalAddress
+from coopnode.shopping import models as shopping_models
+from coopnode.storage import Transaction
+from coopnode.storage.tables.shopping import ShoppingListRow
+
+MAX_ADDRESSES, MAX_LISTS = 10, 30
+MAX_LIST_NAME_CHARS, MAX_LIST_CHARS = 100, 20_000
+
+
+def list_addresses(tx: Transaction, account_id: int) -> dict[int, PostalAddress]:
+    """Return an account's addresses by ID. The first is the default."""
+    rows = tx.buyer_accounts.list_addresses(account_id)
+    return {address_id: msgspec.json.decode(data, type=PostalAddress) for address_id, data in rows.items()}
+
+
+def save_address(
+    tx: Transaction, account_id: int, address: PostalAddress, address_id: int = 0, *, is_default: bool = False
+) -> None:
+    """Replace the address with *address_id*, or add it if there is no such address. Raises InvalidInputError."""
+    if missing := addresses.list_missing_fields(address):
+        labels = addresses.join_labels([addresses.FIELD_LABELS[name] for name in missing])
+        raise InvalidInputError("The shipping address is incomplete. Enter: {fields}.", fields=labels)
+    address = msgspec.structs.replace(address, postcode=addresses.parse_postcode(address.country, address.postcode))
+    addresses.check_region(address)
+    saved = list_addresses(tx, account_id)
+    if address_id not in saved:
+        if len(saved) >= MAX_ADDRESSES:
+            raise InvalidInputError("You can save up to {limit} addresses. Delete one first.", limit=MAX_ADDRESSES)
+        address_id = max(saved, default=0) + 1
+    is_default = is_default or address_id == next(iter(saved), address_id)
+    tx.buyer_accounts.save_address(account_id, address_id, msgspec.json.encode(address), is_default=is_default)
+
+
+def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms: int) -> None:
+    """Save a shopping list, encoded as in its link. It replaces one with the same name. Raises InvalidInputError."""
+    name = " ".join(name.split())[:MAX_LIST_NAME_CHARS]
+    if not name or not name.isprintable():
+        raise InvalidInputError("Enter a name for the list.")
+    shopping_list = shopping_models.decode_list_link(encoded)
+    shopping_list.parse_lines()
+    encoded = shopping_models.encode_list_link(shopping_list)
+    if max(len(encoded), len(shopping_list.text)) > MAX_LIST_CHARS:
+        raise InvalidInputError("This list is too long to save. Shorten it first.")
+    if len({name, *(row.name for row in tx.buyer_accounts.list_lists(account_id))}) > MAX_LISTS:
+        raise InvalidInputError("You can save up to {limit} lists. Delete one first.", limit=MAX_LISTS)
+    tx.buyer_accounts.save_list(account_id, ShoppingListRow(name, encoded, now_ms))

@@ -1,0 +1,22 @@
+"""The routes of all account pages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.node.runtime import NodeRuntime
+from coopnode.web.shop.account import order_pages, saved_pages, settings_pages, sign_in_pages
+from coopnode.web.shop.account.session import BuyerAuth
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the routes under `/account`."""
+    auth = BuyerAuth(node, cache)
+    yield from sign_in_pages.create_routes(auth)
+    yield from order_pages.create_routes(auth)
+    yield from saved_pages.create_address_routes(auth)
+    yield from saved_pages.create_list_routes(auth)
+    yield from settings_pages.create_routes(auth)

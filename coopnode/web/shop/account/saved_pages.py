@@ -1,0 +1,144 @@
+"""The pages for an account's addresses and shopping lists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+from aiohttp import web
+
+from coopnode.accounts.buyers import saved_details
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.regions import list_countries
+from coopnode.common.schemas import Json
+from coopnode.sales import addresses
+from coopnode.sales.schemas import PostalAddress
+from coopnode.shopping import models as shopping_models
+from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.web.admin.auth import Form
+from coopnode.web.api.catalog import parse_int_param
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
+
+ADDRESSES_PATH, LISTS_PATH = f"{ACCOUNT_PATH}/addresses", f"{ACCOUNT_PATH}/lists"
+_MAX_ID = 10**9
+
+
+def create_address_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the address book."""
+
+    async def show_addresses(
+        request: web.Request, session: BuyerSession, form: Form | None = None, error: NodeError | None = None
+    ) -> web.Response:
+        """List the addresses, with a form for a new one or for the one with the URL's `id`."""
+        address_id = _get_id(request)
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            saved = saved_details.list_addresses(tx, session.user.account_id)
+            return {
+                "addresses": saved,
+                "edited_id": address_id if address_id in saved else 0,
+                "form": form or _to_address_fields(saved.get(address_id, PostalAddress(name=session.user.name))),
+                "get_address_rules": addresses.get_address_rules,
+                "countries": list_countries(addresses.list_country_codes()),
+            }
+
+        return await auth.render(request, session, "addresses", build, error=error)
+
+    async def save_address(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Add an address, or replace the one with the URL's `id`."""
+        try:
+            await auth.node.write(
+                saved_details.save_address,
+                session.user.account_id,
+                _parse_address(form),
+                _get_id(request),
+                is_default="is_default" in form,
+            )
+        except InvalidInputError as error:
+            return await show_addresses(request, session, form, error)
+        return see_other(ADDRESSES_PATH, done="saved")
+
+    async def delete_address(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
+        """Delete the address with the URL's `id`."""
+        address_id = _get_id(request)
+        await auth.node.write(lambda tx: tx.buyer_accounts.delete_address(session.user.account_id, address_id))
+        return see_other(ADDRESSES_PATH)
+
+    yield auth.page_route(ADDRESSES_PATH, show_addresses)
+    yield auth.form_route(ADDRESSES_PATH, save_address, page=ADDRESSES_PATH)
+    yield auth.form_route(f"{ADDRESSES_PATH}/delete", delete_address, page=ADDRESSES_PATH)
+
+
+def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the saved shopping lists."""
+    node = auth.node
+
+    async def show_lists(
+        request: web.Request, session: BuyerSession, form: Form | None = None, error: NodeError | None = None
+    ) -> web.Response:
+        """List the saved lists. If *form* holds a list, ask for its name."""
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            rows = tx.buyer_accounts.list_lists(session.user.account_id)
+            return {"lists": [(row, shopping_models.decode_list_link(row.encoded).text) for row in rows]}
+
+        return await auth.render(request, session, "lists", build, form=form, error=error)
+
+    async def name_list(request: web.Request) -> web.Response:
+        """Take a list from the shopping list page, which has no session, and ask for its name or for a sign-in."""
+        encoded = (await auth.read_form(request)).get("list", "")
+        session = await auth.find_session(request)
+        if session is None:
+            return await auth.render(request, None, "sign_in", form={"next": f"/list#{encoded}"})
+        return await show_lists(request, session, {"list": encoded})
+
+    async def save_list(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Save a list under a name."""
+        name, encoded, now_ms = form.get("name", ""), form.get("list", ""), node.context.env.now_ms()
+        try:
+            await node.write(saved_details.save_list, session.user.account_id, name, encoded, now_ms)
+        except InvalidInputError as error:
+            return await show_lists(request, session, form, error)
+        return see_other(LISTS_PATH, done="saved")
+
+    async def delete_list(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Delete a list by name."""
+        await node.write(lambda tx: tx.buyer_accounts.delete_list(session.user.account_id, form.get("name", "")))
+        return see_other(LISTS_PATH)
+
+    yield auth.page_route(LISTS_PATH, show_lists)
+    yield web.post(f"{LISTS_PATH}/new", name_list)
+    yield auth.form_route(LISTS_PATH, save_list, page=LISTS_PATH)
+    yield auth.form_route(f"{LISTS_PATH}/delete", delete_list, page=LISTS_PATH)
+
+
+def get_checkout_defaults(tx: Transaction, user: BuyerUserRow, request: web.Request) -> dict[str, str]:
+    """Return the checkout's initial values, with the address that has the URL's `id` or else the default one."""
+    saved = saved_details.list_addresses(tx, user.account_id)
+    defaults = {"name": user.name, "email": user.email, "phone": user.phone}
+    if address := saved.get(_get_id(request)) or next(iter(saved.values()), None):
+        defaults |= _to_address_fields(address) | {"name": address.name}
+    return defaults
+
+
+def _to_address_fields(address: PostalAddress) -> dict[str, str]:
+    return {f"shipping_{name}": value for name, value in msgspec.structs.asdict(address).items()}
+
+
+def _parse_address(form: Form) -> PostalAddress:
+    fields = {
+        name: form.get(f"shipping_{name}", "").replace("\r\n", "\n").strip() for name in PostalAddress.__struct_fields__
+    }
+    fields["region"] = fields["region"].upper()
+    try:
+        return msgspec.convert({name: value for name, value in fields.items() if value}, PostalAddress)
+    except msgspec.ValidationError as error:
+        raise InvalidInputError("Invalid input: {detail}.", detail=str(error)) from error
+
+
+def _get_id(request: web.Request) -> int:
+    return parse_int_param(request, "id", 0, 0, _MAX_ID)

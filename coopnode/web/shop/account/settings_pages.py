@@ -1,0 +1,123 @@
+"""An account's settings: contact details, passkeys, export and deletion."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from dataclasses import replace
+
+import msgspec
+from aiohttp import web
+
+from coopnode.accounts import passkeys
+from coopnode.accounts.buyers import personal_data
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.safe_text import sanitize_text
+from coopnode.common.schemas import Json
+from coopnode.sales.cart.guest_retention import ACCOUNT_INACTIVE_DAYS
+from coopnode.storage import Transaction
+from coopnode.web.admin.account import describe_user_agent
+from coopnode.web.admin.auth import Form
+from coopnode.web.middleware import admin_sessions
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
+
+PATH = f"{ACCOUNT_PATH}/settings"
+MAX_NAME_CHARS, MAX_PHONE_CHARS, MAX_PASSKEYS = 100, 40, 10
+
+
+def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the settings page."""
+    node = auth.node
+
+    async def show_settings(
+        request: web.Request, session: BuyerSession, error: NodeError | None = None
+    ) -> web.Response:
+        """Show the settings."""
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {
+                "passkeys": tx.buyer_users.list_passkeys(session.user.user_id),
+                "challenge": passkeys.create_challenge(node.context, _get_purpose(session)).hex(),
+                "user_handle": passkeys.get_user_handle(node.context, session.user.user_id).hex(),
+                "is_fresh": session.is_fresh,
+                "inactive_days": ACCOUNT_INACTIVE_DAYS,
+            }
+
+        return await auth.render(request, session, "settings", build, error=error)
+
+    async def save_contact(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Save the name and phone number that prefill the checkout."""
+        name, phone = (sanitize_text(form.get(field, "").strip()) for field in ("name", "phone"))
+
+        def save(tx: Transaction) -> None:
+            if user := tx.buyer_users.get(session.user.user_id):
+                tx.buyer_users.save(replace(user, name=name[:MAX_NAME_CHARS], phone=phone[:MAX_PHONE_CHARS]))
+
+        await node.write(save)
+        return see_other(PATH, done="saved")
+
+    async def add_passkey(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Add the passkey that the browser has created."""
+
+        def save(tx: Transaction) -> None:
+            if tx.buyer_users.get_passkey(passkey.credential_id) is not None:
+                raise InvalidInputError("This passkey has already been added.")
+            if len(tx.buyer_users.list_passkeys(passkey.user_id)) >= MAX_PASSKEYS:
+                raise InvalidInputError("You can add up to {limit} passkeys. Remove one first.", limit=MAX_PASSKEYS)
+            tx.buyer_users.save_passkey(passkey)
+
+        try:
+            passkey = await asyncio.to_thread(
+                passkeys.verify_registration,
+                node.context,
+                session.user.user_id,
+                form.get("passkey", ""),
+                purpose=_get_purpose(session),
+                origin=request.headers.get("Origin", ""),
+                label=describe_user_agent(request.headers.get("User-Agent", "")),
+            )
+            await node.write(save)
+        except InvalidInputError as error:
+            return await show_settings(request, session, error)
+        return see_other(PATH, done="saved")
+
+    async def remove_passkey(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Remove one of the buyer's passkeys."""
+
+        def remove(tx: Transaction) -> None:
+            for passkey in tx.buyer_users.list_passkeys(session.user.user_id):
+                if passkey.credential_id.hex() == form.get("id"):
+                    tx.buyer_users.delete_passkey(passkey.user_id, passkey.credential_id)
+
+        await node.write(remove)
+        return see_other(PATH, done="saved")
+
+    async def export_account(_request: web.Request, session: BuyerSession) -> web.Response:
+        """Download the buyer's data as JSON."""
+        export = await node.read(personal_data.export_account, node.context, session.user)
+        headers = {"Content-Disposition": 'attachment; filename="account.json"', "Cache-Control": "no-store"}
+        body = msgspec.json.format(msgspec.json.encode(export))
+        return web.Response(body=body, content_type="application/json", headers=headers)
+
+    async def delete_account(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
+        """Delete the account. Its open orders go back to this browser's list."""
+        account_id = session.user.account_id
+        open_tokens = await node.run_action(lambda tx: personal_data.delete_account(tx, node.context, account_id))
+        response = see_other(ACCOUNT_PATH, done="deleted")
+        auth.save_session_token(request, response, "")
+        auth.save_browser_checkouts(request, response, [*open_tokens, *auth.load_browser_checkouts(request)])
+        return response
+
+    yield auth.page_route(PATH, show_settings)
+    yield auth.form_route(PATH, save_contact, page=PATH)
+    yield auth.form_route(f"{ACCOUNT_PATH}/passkeys", add_passkey, page=PATH, fresh=True)
+    yield auth.form_route(f"{ACCOUNT_PATH}/passkeys/remove", remove_passkey, page=PATH, fresh=True)
+    yield auth.page_route(f"{ACCOUNT_PATH}/export", export_account)
+    yield auth.form_route(f"{ACCOUNT_PATH}/delete", delete_account, page=PATH, fresh=True)
+
+
+def _get_purpose(session: BuyerSession) -> str:
+    return f"buyer registration {admin_sessions.get_csrf_token(session.token)}"
