@@ -246,6 +246,7 @@ def _merge_fields(current: Json, fields: Json, complete_fields: frozenset[str]) 
 
 def _to_period(dated: PatchPrice, regular: Json, get_zone: Callable[[], tzinfo | None]) -> PricePeriod:
     price = {name: regular[name] for name in PRICE_DEFAULTS if name in regular} | dated.price
+    price = {name: value for name, value in price.items() if value != PRICE_DEFAULTS.get(name)}
     from_ms = _to_ms(dated.valid_from, get_zone(), is_end=False) if dated.valid_from else 0
     until_ms = _to_ms(dated.valid_until, get_zone(), is_end=True) if dated.valid_until else FOREVER_MS
     return PricePeriod(price, from_ms, until_ms, dated.is_sale)

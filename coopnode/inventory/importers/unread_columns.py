@@ -19,8 +19,8 @@ _UNRELATED = re.compile(
 _SUSPICIOUS_NAMES = (
     (r"currenc|w(ä|ae|a)hrung|\b(devise|monnaie|valuta|moneda|divisa|curr?|ccy|wkz)\b", Message("a currency")),
     (
-        r"discount|rabatt|nachlass|promo|sonderpreis|aktionspreis|angebot|r[eé]duc|clearance|markdown"
-        r"|\b(remise|soldes?|korting|sconto|descuento|special|offer|on sale|sale price|disc)\b",
+        r"discount|rabatt|nachlass|promo|sonderpreis|aktionspreis|angebot|r[eé]duc|clearance|markdown|staffel"
+        r"|\b(remise|soldes?|korting|sconto|descuento|special|offer|on sale|sale price|disc|tiers?)\b",
         Message("a discount"),
     ),
     (

@@ -15,14 +15,22 @@ from tests.support.members import InMemoryCoop
 REFERENCE = StreamId(b"\7" * 20, 0)
 
 
-@pytest.mark.parametrize("disturbance", ["none", "chunks discarded", "published early"])
-def test_staged_and_late_edits_are_all_published(
-    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, disturbance: str
-) -> None:
-    for name, value in (("MIN_STAGED_EDITS", 10), ("STEP_RECORDS", 200)):
+ROUNDS = (
+    (30, 30, 0, ""),
+    (500, 500, 0, ""),
+    (200, 600, 0.3, "published early"),
+    (200, 600, 0.3, "chunks discarded"),
+    (200, 600, 0.3, ""),
+    (595, 600, 1, ""),
+)
+"""(edits, distinct keys, share of deletions, what interferes). The last round replaces inner nodes with chunks."""
+
+
+def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in (("MIN_STAGED_EDITS", 10), ("STEP_RECORDS", 100)):
         monkeypatch.setattr(staged_edits, name, value)
-    monkeypatch.setattr(collections, "CHUNK_ENTRIES", 100)
-    monkeypatch.setattr(collections, "MERGE_ENTRIES", 64)
+    monkeypatch.setattr(collections, "CHUNK_ENTRIES", 38)
+    monkeypatch.setattr(collections, "MERGE_ENTRIES", 20)
     net.create_coop("anna")
     context, rng = net["anna"].context, random.Random(5)
     stream = context.publisher.stream
@@ -34,7 +42,7 @@ def test_staged_and_late_edits_are_all_published(
         tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(REFERENCE), {LISTING: edits})
 
     def run(tx: Transaction) -> None:
-        for count, key_count, deleted_share in ((50, 50, 0), (2_500, 2_500, 0), (900, 3_000, 0.3), (2_990, 3_000, 1)):
+        for count, key_count, deleted_share, disturbance in ROUNDS:
             edit(tx, count, key_count, deleted_share)
             while staged_edits.stage_next_edits(tx, stream) and disturbance != "published early":
                 edit(tx, 3, key_count, 0.3)

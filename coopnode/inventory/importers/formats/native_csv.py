@@ -76,7 +76,7 @@ ALIASES: dict[str, tuple[str, ...]] = {
     "archived": (),
     "variant_name": (),
     "currency": ("währung", "waehrung", "devise"),
-    "price_tiers": ("quantity prices", "staffelpreise"),
+    "price_tiers": ("price tiers", "quantity prices", "price_steps", "staffelpreise"),
     "unit": ("einheit", "mengeneinheit", "unité"),
     "pack": ("pack size", "packung", "packungsgröße", "gebinde", "inhalt", "contenance", "conditionnement"),
     "brand": ("manufacturer", "marke", "hersteller", "marque", "fabricant"),
