@@ -32,7 +32,8 @@ from benchmarks.results import BenchmarkResult
 from benchmarks.search import build_query_mixes
 from coopnode.catalog.models import SearchQuery, SearchSort
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.catalog.search.documents import CATEGORY_SEPARATOR, build_schema
+from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
+from coopnode.catalog.search.engine import SCHEMA
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search_service import SearchService
 from coopnode.common import config
@@ -228,7 +229,7 @@ def _benchmark_single_word(
 
 def measure_bare_query_ms(path: Path, words: Sequence[str]) -> float:
     """Return the mean time in milliseconds of a bare one-word query on the node's index."""
-    index = tantivy.Index(build_schema(), str(DataDirectory(path).index / "tantivy"))
+    index = tantivy.Index(SCHEMA, str(DataDirectory(path).index / "tantivy"))
     index.reload()
     searcher = index.searcher()
     started = time.thread_time()

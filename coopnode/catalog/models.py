@@ -58,7 +58,7 @@ class SearchQuery:
     """A catalog search. All filters must match; empty ones are ignored."""
 
     text: str = ""
-    """Search text: words, "phrases", product codes and filters such as `color:red`. Any string is valid."""
+    """Words, "phrases", -exclusions, product codes and filters such as `color:red`. Any string is valid."""
     category: tuple[str, ...] = ()
     """Category path from the root. Subcategories are included."""
     brand: str = ""
@@ -85,6 +85,8 @@ class SearchQuery:
     """Return only synonym matches, not literal ones: "Brötchen" for "bread rolls"."""
     sort: SearchSort = SearchSort.RELEVANCE
     grouping: ProductGrouping = ProductGrouping.SIMILAR
+    group_variants: bool = False
+    """Return only the best match among the variants of a seller's product, such as its sizes."""
     limit: int = 20
     """Products per page, at most MAX_PAGE_SIZE."""
     cursor: str = ""
@@ -171,3 +173,20 @@ class SearchResults:
     """True if no listing matched all terms, so the results match only some."""
     currency: str
     """The currency in which prices were compared. Empty if no listing has a price."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListingHit:
+    """A matching listing. Scores are comparable only within one result set."""
+
+    member_id: bytes
+    sku: str
+    score: float
+
+
+@dataclass(frozen=True, slots=True)
+class ListingHits:
+    """One page of hits and the total number of matches."""
+
+    total: int
+    hits: tuple[ListingHit, ...]

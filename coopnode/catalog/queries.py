@@ -17,8 +17,8 @@ from typing import Any, TypeVar
 from coopnode.catalog.categories.classifier import classify_listing
 from coopnode.catalog.categories.mappings import load_mappings
 from coopnode.catalog.categories.tree import Category, CategoryTree, build_tree
+from coopnode.catalog.models import ListingHits
 from coopnode.catalog.rpc_schemas import NamedMember
-from coopnode.catalog.search.index import ListingHits
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NotFoundError

@@ -20,7 +20,6 @@ from warnings import catch_warnings
 
 from PIL import Image
 
-from coopnode.catalog.models import SearchSort
 from coopnode.catalog.search import query_parser
 from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.common import config, image_processing
@@ -324,11 +323,7 @@ INPUT_TARGETS = (
     FuzzTarget(
         "next page",
         make_seeds(b"1f.3.0.4d2.0.1.2.3"),
-        _wrap_text_parser(
-            lambda text: _get_search_fixture().search(
-                "flour", cursor=str(SearchCursor.parse(text, SearchSort.RELEVANCE))
-            )
-        ),
+        _wrap_text_parser(lambda text: _get_search_fixture().search("flour", cursor=str(SearchCursor.parse(text)))),
         KIB,
         expected_errors=EXPECTED_ERRORS,
     ),

@@ -5,36 +5,38 @@ A cursor refers to no particular index snapshot, so it stays valid while the ind
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
-from coopnode.catalog.models import SearchSort
-from coopnode.catalog.search.top_k import SortKey, TieBreakShuffle
 from coopnode.common.errors import InvalidInputError
+
+SortKey = tuple[int, int, int, int, int]
+"""A match's ascending sort key: the first five fields of `top_k.RankedHit`."""
+_PATTERN = re.compile(
+    r"[0-9a-f]{1,32}\.[0-9a-f]{1,10}\.[0-4]\.-?[0-9a-f]{1,16}(\.[0-9a-f]{1,16}){4}(\.[1-9a-f][0-9a-f]{0,3}){0,16}"
+)
 
 
 @dataclass(frozen=True, slots=True)
 class SearchCursor:
     """The sort key of the last result on a page, and the parameters that must stay fixed across pages."""
 
-    shuffle: TieBreakShuffle
-    variant: int
+    seed: int
+    total: int
+    """The number of matches at the time of the first page."""
+    level: int
     key: SortKey
+    idfs: tuple[int, ...]
 
     def __str__(self) -> str:
-        numbers = (self.shuffle.seed, self.shuffle.total, self.variant, abs(self.key[0]), *self.key[1:])
-        return ".".join(f"{number:x}" for number in numbers)
+        return ".".join(f"{number:x}" for number in (self.seed, self.total, self.level, *self.key, *self.idfs))
 
     @classmethod
-    def parse(cls, text: str, sort: SearchSort) -> SearchCursor:
-        """Parse a cursor issued for this sort order. Raises InvalidInputError if it is malformed."""
-        try:
-            seed, total, variant, sort_value, *rest = (int(part, 16) for part in text.split("."))
-            round_number, turn, seller_key, listing_key = rest
-        except ValueError:
-            raise InvalidInputError(
-                "The link to the next page is invalid. Please search again.", code="invalid_cursor"
-            ) from None
-        if min(seed, sort_value, *rest) < 0 or not 0 <= variant < 5 or not 0 < total < 2**40 or seed >= 2**128:
+    def parse(cls, text: str) -> SearchCursor:
+        """Parse a cursor. Raises InvalidInputError if it is malformed."""
+        if not _PATTERN.fullmatch(text):
             raise InvalidInputError("The link to the next page is invalid. Please search again.", code="invalid_cursor")
-        key = (-sort_value if sort is SearchSort.RELEVANCE else sort_value, round_number, turn, seller_key, listing_key)
-        return cls(TieBreakShuffle(seed, total), variant, key)
+        seed, total, level, value, round_number, turn, seller, listing, *idfs = (
+            int(part, 16) for part in text.split(".")
+        )
+        return cls(seed, total, level, (value, round_number, turn, seller, listing), tuple(idfs))

@@ -1,70 +1,53 @@
-"""Search index schema, and the conversion of listings to index documents.
+"""Converts listings to index documents. `engine` has the matching schema.
 
-Every filterable property is a short prefixed term in the `FILTER_TERMS` field. Everything that is counted, sorted or
-grouped is a fast field. Stock changes too often to be indexed; see `stock_bitmap`.
+Every filterable property is a short prefixed term in the `TERMS` field. Everything that is counted, sorted or grouped
+is a fast field (a column). Stock changes too often to be indexed; see `stock_bitmap`. This code runs for every listing
+of every member, so values that repeat within a catalog are cached.
 """
 
 from __future__ import annotations
 
+import re
 from binascii import crc32, crc_hqx
+from bisect import bisect_right
 from functools import lru_cache
 from typing import Annotated
 
 import msgspec
-import tantivy
 from msgspec import Meta
 
 from coopnode.catalog import product_identity, unit_prices
-from coopnode.catalog.search import tokenizer
-from coopnode.common.units import BaseUnit
+from coopnode.catalog.search import ranking, title_terms, tokenizer
+from coopnode.catalog.search.measures import parse_measure
+from coopnode.common.units import BaseAmount, BaseUnit
 from coopnode.protocol.catalog.moderation import compute_fingerprints
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
 TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
-"""Full-text fields. LABEL holds brand, category and tags.
+"""Full-text fields. LABEL holds brand, category, tags and sizes.
 
 SUFFIXES holds the reversed title for compounding languages, so that "mehl" finds "weizenmehl".
 """
-FILTER_TERMS = "filter_terms"
-KEY, SELLER, LISTING_HASH, PRODUCT, PRICE, UNIT_PRICE, BRAND, CATEGORY = (
-    *("key", "seller", "listing_hash", "product", "price", "unit_price", "brand", "category"),
+TERMS = "terms"
+KEY, SELLER, BRAND, CATEGORY, BREVITY = "key", "seller", "brand", "category", "brevity"
+"""KEY is the member ID followed by the SKU, and the only stored field of a listing."""
+INTEGER_COLUMNS = LISTING_HASH, PRODUCT, FAMILY, PRICE, PRICE_BAND, UNIT_PRICE = (
+    *("listing_hash", "product", "family", "price", "price_band", "unit_price"),
 )
 CHECKPOINT = "checkpoint"
-MAX_TOKEN_BYTES = 40
-"""Longer tokens are not indexed. This is the limit of Tantivy's default tokenizer."""
+CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
 
 SELLER_BITS = 24
-LISTING_BITS = 40
 CATEGORY_SEPARATOR = " > "
 BUCKET_COUNT = 256
 """Listings are divided into this many buckets by listing hash, so that large result sets can be sampled."""
-COMPOUNDING_LANGUAGES = ("de", "nl", "da", "sv", "nb", "nn", "no", "fi", "hu")
-"""Languages that write compounds such as "wheat flour" as one word."""
-
-
-def build_schema() -> tantivy.Schema:
-    """Return the index schema."""
-    builder = tantivy.SchemaBuilder()
-    builder.add_text_field(TITLE, tokenizer_name="default", index_option="position")  # For phrase queries.
-    for name in (LABEL, TEXT, SUFFIXES):
-        builder.add_text_field(name, tokenizer_name="default", index_option="basic")
-    builder.add_text_field(FILTER_TERMS, tokenizer_name="whitespace", index_option="basic")
-    builder.add_bytes_field(KEY, stored=True, indexed=True)  # Member ID and SKU: the only stored field of a listing.
-    for name in (SELLER, BRAND, CATEGORY):
-        builder.add_text_field(name, tokenizer_name="raw", index_option="basic", fast=True)
-    for name in (LISTING_HASH, PRODUCT, PRICE, UNIT_PRICE):
-        builder.add_unsigned_field(name, fast=True)
-    builder.add_unsigned_field(CHECKPOINT, stored=True)
-    return builder.build()
-
-
-def build_analyzer() -> tantivy.TextAnalyzer:
-    """Return a query analyzer equivalent to Tantivy's "default" tokenizer, which splits on non-alphanumerics.
-
-    It does not remove diacritics. The `tokenizer` module does that, because a custom analyzer slows indexing by 20%.
-    """
-    builder = tantivy.TextAnalyzerBuilder(tantivy.Tokenizer.simple())
-    return builder.filter(tantivy.Filter.remove_long(MAX_TOKEN_BYTES)).filter(tantivy.Filter.lowercase()).build()
+PRICE_BOUNDS = tuple(step * 10**power for power in range(2, 8) for step in (1, 2, 5))
+"""The lowest price, in minor units, of each price band but the first."""
+MAX_TAG_WORDS = 12
+"""Further words in a listing's tags are not searched, so that a long list of keywords gains nothing."""
+BREVITY_DIVISOR = 64
+"""The BREVITY column makes Tantivy multiply a score by 1 + brevity / BREVITY_DIVISOR."""
+_CODE_PART = re.compile(r"(?<![a-z0-9])(?=[a-z]*[0-9])[a-z0-9]{3,}")
 
 
 class SearchableListing(msgspec.Struct, gc=False):
@@ -84,23 +67,27 @@ class SearchableListing(msgspec.Struct, gc=False):
     tags: tuple[str, ...] = ()
     text: str = ""
     unit: str = ""
+    variant_of: str = ""
 
 
 class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
-    """The indexed form of a listing. Fields match `build_schema`."""
+    """The indexed form of a listing."""
 
     key: bytes
     seller: str
     listing_hash: int
-    product: int
     title: str
-    filter_terms: str
+    brevity: float
+    terms: str
+    product: int = 0
+    family: int | None = None
     label: str = ""
     text: str = ""
     suffixes: str = ""
     brand: str = ""
     category: str = ""
     price: int | None = None
+    price_band: int | None = None
     unit_price: int | None = None
 
 
@@ -115,70 +102,63 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
     out when it is shown.
     """
     listing = _decode_listing(value)
-    title = tokenizer.fold_title(listing.title)
-    is_alphabetic = tokenizer.is_alphabetic(title)
-    subject = title.rsplit(None, 1)[-1] if is_alphabetic else tokenizer.extract_subject(title)
-    terms = (
-        f"s{tokenizer.append_title_length(subject, tokenizer.count_title_words(title))} "
-        f"x{tokenizer.normalize_sku_key(key)}"
-    )
-    for fingerprint in compute_fingerprints(listing.title, listing.gtin):
-        terms += " " + fingerprint_term(fingerprint)
-    label, text, category = "", listing.text, ""
-    if listing.gtin:
-        terms += " x" + tokenizer.normalize_gtin(listing.gtin)
-    if listing.mpn:
-        terms += " x" + tokenizer.normalize_code(listing.mpn)
-    if listing.attributes:
-        text = " ".join((text, *listing.attributes, *listing.attributes.values()))
-        terms += " " + " ".join([attribute_term(name, value) for name, value in listing.attributes.items()])
-    if listing.brand:
-        label, extra_terms = _analyze_brand(listing.brand)
-        terms += extra_terms
-    if listing.category:
-        category, folded, extra_terms = _analyze_category(listing.category)
-        label += folded
-        terms += extra_terms
-    if listing.tags:
-        label += " " + tokenizer.fold_text(" ".join(listing.tags))
-    suffixes = ""
-    if listing.language:
-        terms += " " + language_term(listing.language)
-        if listing.language[:2] in COMPOUNDING_LANGUAGES:
-            suffixes = title[::-1]
-    amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
-    price, unit_price = listing.price_minor, None
-    if price is not None:
-        terms += _format_currency_term(listing.currency, None if amount is None else amount[0])
-        if amount is not None:
-            unit_price = min(
-                unit_prices.compute_unit_price(price, amount) // listing.base_quantity, _MAX_FAST_FIELD_VALUE
-            )
-        price = -(-price // listing.base_quantity)  # filters and sorting compare the prices of single units
+    language = listing.language[:2].lower()
+    words, terms, length = title_terms.analyze_title(listing.title, language)
     listing_hash = hash_listing(member_id, key)
-    terms += _BUCKET_TERMS[get_bucket(listing_hash)]
+    terms += f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
+    for fingerprint in compute_fingerprints(listing.title, listing.gtin):
+        terms += " #" + fingerprint.hex()
+    document = IndexDocument(member_id + key, seller, listing_hash, " ".join(words), _encode_brevity(length), terms)
+    if language:
+        document.terms += " " + language_term(language)
+        if language in title_terms.COMPOUNDING_LANGUAGES:
+            document.suffixes = document.title[::-1]
+    _add_descriptions(document, listing, key)
+    amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
+    if listing.price_minor is not None:
+        _add_prices(document, listing, listing.price_minor, amount)
     product_id = product_identity.compute_product_id(
         listing.title, amount, listing.gtin, listing.brand, listing.mpn, listing.attributes or {}, unit=listing.unit
     )
     if product_id >= product_identity.MIN_HASHED_ID:
-        terms += " " + product_term(product_id)
-    return _encode_document(
-        IndexDocument(
-            member_id + key,
-            seller,
-            listing_hash,
-            product_id or listing_hash,
-            title,
-            terms,
-            label,
-            tokenizer.fold_text(text),
-            suffixes,
-            listing.brand,
-            category,
-            price,
-            unit_price,
-        )
-    ).decode()
+        document.terms += " " + product_term(product_id)
+    document.product = product_id or listing_hash
+    if listing.variant_of:
+        document.family = product_identity.compute_family_id(member_id, listing.variant_of)
+    return _encode_document(document).decode()
+
+
+def _add_descriptions(document: IndexDocument, listing: SearchableListing, key: bytes) -> None:
+    """Add the codes, labels and description."""
+    label, text, terms = _analyze_pack(listing.unit, listing.pack_milli), listing.text, document.terms
+    if listing.gtin:
+        terms += " " + gtin_term(listing.gtin)
+    if listing.mpn:
+        terms += " " + code_term(tokenizer.normalize_code(listing.mpn))
+    if listing.mpn or not key.isalnum():
+        text = " ".join((text, *_CODE_PART.findall(f"{key.decode()} {listing.mpn}".lower())))
+    if listing.attributes:
+        for name, value in listing.attributes.items():
+            sizes, term = _analyze_attribute(name, value)
+            label, text, terms = label + sizes, f"{text} {name} {value}", terms + term
+    if listing.brand:
+        words, term = _analyze_brand(listing.brand)
+        label, terms, document.brand = label + words, terms + term, listing.brand
+    if listing.category:
+        document.category, words, term = _analyze_category(listing.category)
+        label, terms = label + words, terms + term
+    if listing.tags:
+        label += _analyze_tags(listing.tags)
+    document.label, document.text, document.terms = label, tokenizer.fold_text(text), terms
+
+
+def _add_prices(document: IndexDocument, listing: SearchableListing, price: int, amount: BaseAmount | None) -> None:
+    document.terms += " " + currency_term(listing.currency, None if amount is None else amount[0])
+    document.price = -(-price // listing.base_quantity)  # Filters and sorting compare the prices of single units.
+    document.price_band = bisect_right(PRICE_BOUNDS, document.price)
+    if amount is not None:
+        unit_price = unit_prices.compute_unit_price(price, amount) // listing.base_quantity
+        document.unit_price = min(unit_price, _MAX_FAST_FIELD_VALUE)
 
 
 def fingerprint_term(fingerprint: bytes) -> str:
@@ -210,23 +190,20 @@ _MAX_FAST_FIELD_VALUE = 2**64 - 1  # Fast fields are unsigned 64-bit integers.
 _BUCKET_TERMS = tuple(f" {bucket_term(bucket)}" for bucket in range(BUCKET_COUNT))
 
 
-def subject_term(word: str, length: int) -> str:
-    """Return the index term that selects titles with this main noun and word count."""
-    return "s" + tokenizer.append_title_length(word, length)
-
-
 def code_term(code: str) -> str:
-    """Return the filter term for a product code: SKU, MPN or GTIN."""
+    """Return the term for a normalized SKU or MPN."""
     return f"x{code}"
 
 
-def product_term(product_id: int) -> str:
-    """Return the index term that selects all offers of a product.
+def gtin_term(gtin: str) -> str:
+    """Return the term for a GTIN, which is the same for its 12-, 13- and 14-digit forms."""
+    return "n" + gtin.lstrip("0")
 
-    For a product identified by GTIN, it may also select a listing whose SKU or MPN equals that GTIN.
-    """
+
+def product_term(product_id: int) -> str:
+    """Return the index term that selects all offers of a product. It may select other pack sizes of a GTIN too."""
     gtin = product_identity.extract_gtin(product_id)
-    return f"g{product_id:x}" if gtin is None else code_term(gtin)
+    return f"g{product_id:x}" if gtin is None else gtin_term(gtin)
 
 
 def brand_term(brand: str) -> str:
@@ -244,32 +221,56 @@ def category_term(path: tuple[str, ...]) -> str:
     return "c" + "/".join(map(tokenizer.normalize_code, path))
 
 
+@lru_cache(maxsize=256)
 def language_term(language: str) -> str:
     """Return the filter term for a language, using the first two letters of its tag."""
     return "l" + tokenizer.normalize_code(language)[:2]
 
 
-def currency_terms(currency: str, measure: BaseUnit | None = None) -> tuple[str, ...]:
-    """Return the index terms that filter listings by *currency* and, optionally, by unit of *measure*."""
-    return tuple(
-        f"u{tokenizer.normalize_code(currency)}/{suffix}"
-        for suffix in ((*BaseUnit, "") if measure is None else (measure,))
+@lru_cache(maxsize=256)
+def currency_term(currency: str, measure: BaseUnit | None) -> str:
+    """Return the filter term for listings priced in *currency* and sold by *measure*, or by no known measure."""
+    return f"u{tokenizer.normalize_code(currency)}/{measure or ''}"
+
+
+@lru_cache(maxsize=256)
+def _encode_brevity(length: int) -> float:
+    # Tantivy multiplies by log2(2 + value).
+    return float(2 ** (1 + ranking.compute_brevity(length) / BREVITY_DIVISOR) - 2)
+
+
+def _join_tokens(text: str) -> str:
+    return "".join(" " + token for token in tokenizer.tokenize(text))
+
+
+@lru_cache(maxsize=1_024)
+def _analyze_pack(unit: str, pack_milli: int) -> str:
+    """Return the measure token for the contents of a pack, if it has a weight, volume or length."""
+    amount = unit_prices.get_pack_amount(unit, pack_milli)
+    return "" if amount is None or amount[0] is BaseUnit.PIECE else _join_tokens(f"{amount[1] / 1e6:f} {amount[0]}")
+
+
+@lru_cache(maxsize=4_096)
+def _analyze_attribute(name: str, value: str) -> tuple[str, str]:
+    """Return the measures in an attribute's value, and its filter term."""
+    return "".join(" " + token for token in tokenizer.tokenize(value) if parse_measure(token)), " " + attribute_term(
+        name, value
     )
 
 
-@lru_cache(maxsize=4_096)  # These values repeat within a catalog.
+@lru_cache(maxsize=4_096)
 def _analyze_brand(brand: str) -> tuple[str, str]:
-    """Return a brand's normalized text and its filter term."""
-    return tokenizer.fold_text(brand), " " + brand_term(brand)
+    """Return a brand's words and its filter term."""
+    return _join_tokens(brand), " " + brand_term(brand)
+
+
+@lru_cache(maxsize=4_096)
+def _analyze_tags(tags: tuple[str, ...]) -> str:
+    return " " + " ".join(tokenizer.tokenize(", ".join(tags))[:MAX_TAG_WORDS])
 
 
 @lru_cache(maxsize=4_096)
 def _analyze_category(path: tuple[str, ...]) -> tuple[str, str, str]:
-    """Return a category's display name, its normalized text, and filter terms for it and all its ancestors."""
+    """Return a category's display name, its words, and filter terms for it and all its ancestors."""
     terms = "".join(" " + category_term(path[:depth]) for depth in range(1, len(path) + 1))
-    return CATEGORY_SEPARATOR.join(path), " " + tokenizer.fold_text(" ".join(path)), terms
-
-
-@lru_cache(maxsize=256)
-def _format_currency_term(currency: str, measure: BaseUnit | None) -> str:
-    return f" u{tokenizer.normalize_code(currency)}/{measure or ''}"
+    return CATEGORY_SEPARATOR.join(path), _join_tokens(", ".join(path)), terms

@@ -13,24 +13,24 @@ import shutil
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
 import tantivy
-from tantivy import Document, Occur, Query
+from tantivy import Document, Query
 
-from coopnode.catalog.models import OfferHit, ProductGrouping, SearchQuery, SearchResults
+from coopnode.catalog.models import ListingHit, ListingHits, OfferHit, SearchQuery, SearchResults
 from coopnode.catalog.search import documents as search_documents
-from coopnode.catalog.search.documents import CHECKPOINT, FILTER_TERMS, KEY, LISTING_HASH, SELLER
+from coopnode.catalog.search import engine, suggestions
+from coopnode.catalog.search.documents import CHECKPOINT, CHECKPOINT_KEY, KEY, LISTING_HASH, SELLER, TERMS
 from coopnode.catalog.search.executor import SearchExecutor
-from coopnode.catalog.search.query_builder import SearchQueryBuilder
 from coopnode.catalog.search.ranking import SCORE_SCALE
 from coopnode.catalog.search.ranking_context import RankingContext
+from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "4"
+INDEX_FORMAT = "5"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000
@@ -39,24 +39,6 @@ MAX_RESULT_WINDOW = 10_000
 """Maximum offset plus limit. Larger result sets need a narrower query or an export."""
 
 ResultT = TypeVar("ResultT")
-_CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
-
-
-@dataclass(frozen=True, slots=True)
-class ListingHit:
-    """A matching listing. Scores are comparable only within one result set."""
-
-    member_id: bytes
-    sku: str
-    score: float
-
-
-@dataclass(frozen=True, slots=True)
-class ListingHits:
-    """One page of hits and the total number of matches."""
-
-    total: int
-    hits: tuple[ListingHit, ...]
 
 
 class CorruptIndexError(Exception):
@@ -72,8 +54,6 @@ class SearchIndex:
         If not *writable*, open the index of a running writer process; only searches and `refresh` are then allowed, and
         CorruptIndexError is raised if it cannot be read.
         """
-        self._analyzer = search_documents.build_analyzer()
-        self._schema = search_documents.build_schema()
         self._directory, self._format_file = path / "tantivy", path / "format"
         self._writable = writable
         self.is_corrupt = False
@@ -83,7 +63,7 @@ class SearchIndex:
             self._writer = self._index.writer(WRITER_HEAP_BYTES, WRITER_THREADS)
         else:
             self._index, self._checkpoint = self._open_read_only(), 0
-        self._builder = self._create_query_builder()
+        self._vocabulary = Vocabulary(self._index.searcher())
 
     @property
     def checkpoint(self) -> int:
@@ -128,16 +108,12 @@ class SearchIndex:
 
     def retain_listings(self, member_id: bytes, listing_hashes: Iterable[int]) -> None:
         """Remove a member's listings whose hashes are not in *listing_hashes*. Uncommitted listings are not checked."""
-        retained, searcher = array("Q", sorted(listing_hashes)), self._builder.searcher
-        member_query = self._builder.match_sellers([member_id.hex()])
-        for bucket in range(
-            search_documents.BUCKET_COUNT
-        ):  # One bucket at a time: a member may have millions of listings.
-            bucket_query = Query.term_query(self._schema, FILTER_TERMS, search_documents.bucket_term(bucket), "basic")
-            query = Query.boolean_query(
-                [(Occur.Must, Query.const_score_query(clause, 0)) for clause in (member_query, bucket_query)]
-            )
-            count = searcher.search(query, 1).count  # type: ignore[attr-defined]
+        retained, searcher = array("Q", sorted(listing_hashes)), self._vocabulary.searcher
+        member_query = engine.match_term(SELLER, member_id.hex())
+        # One bucket at a time: a member may have millions of listings.
+        for bucket in range(search_documents.BUCKET_COUNT):
+            query = engine.combine([member_query, engine.match_term(TERMS, search_documents.bucket_term(bucket))])
+            count = engine.count_matches(searcher, query)
             addresses = [address for _, address in searcher.search(query, max(count, 1), count=False).hits]
             indexed_hashes: Any = searcher.fast_field_values(
                 LISTING_HASH, addresses
@@ -156,9 +132,9 @@ class SearchIndex:
 
         *checkpoint* is stored with them: the sequence number of the last database change that is indexed.
         """
-        self._delete(KEY, _CHECKPOINT_KEY)
+        self._delete(KEY, CHECKPOINT_KEY)
         document = Document()
-        document.add_bytes(KEY, _CHECKPOINT_KEY)
+        document.add_bytes(KEY, CHECKPOINT_KEY)
         document.add_unsigned(CHECKPOINT, checkpoint)
         self._writer.add_document(document)
         self._writer.commit()
@@ -168,7 +144,7 @@ class SearchIndex:
     def refresh(self) -> None:
         """Reload the searcher to pick up merged segments and release the old files."""
         self._index.reload()
-        self._builder = self._create_query_builder()
+        self._vocabulary = Vocabulary(self._index.searcher())
 
     def close(self) -> None:
         """Release the directory, discarding uncommitted changes."""
@@ -183,38 +159,27 @@ class SearchIndex:
         Any string is valid. *exclusions* names what is hidden. Raises CorruptIndexError.
         """
         first, last = max(offset, 0), min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
-
-        def run_search(builder: SearchQueryBuilder) -> ListingHits:
-            total, top = SearchExecutor(
-                builder, SearchQuery(text, grouping=ProductGrouping.NONE, facets=False), exclusions or RankingContext()
-            ).find_top_hits(last)
-            keys = [
-                (row, bytes(builder.searcher.doc(top.addresses[row.address_index])[KEY][0]))
-                for row in top.rows[first:last]
-            ]
-            hits = (
-                ListingHit(key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode(), -row.sort_value / SCORE_SCALE)
-                for row, key in keys
-            )
-            return ListingHits(total, tuple(hits))
-
-        return self._run_guarded(run_search)
+        query, context = SearchQuery(text, facets=False), exclusions or RankingContext()
+        total, offers = self._run_guarded(lambda words: SearchExecutor(words, query, context).list_offers(first, last))
+        return ListingHits(total, tuple(ListingHit(hit.member_id, hit.sku, hit.score / SCORE_SCALE) for hit in offers))
 
     def search_products(self, search: SearchQuery, ranking_context: RankingContext) -> SearchResults:
         """Return one page of products. Raises InvalidInputError for a malformed cursor, or CorruptIndexError."""
-        return self._run_guarded(lambda builder: SearchExecutor(builder, search, ranking_context).execute())
+        return self._run_guarded(lambda words: SearchExecutor(words, search, ranking_context).execute())
 
     def find_offers(
         self, product_id: int, search: SearchQuery, ranking_context: RankingContext
     ) -> tuple[OfferHit, ...]:
         """Return all offers of the product with this ID."""
-        return self._run_guarded(
-            lambda builder: SearchExecutor(builder, search, ranking_context).find_offers(product_id)
-        )
+        return self._run_guarded(lambda words: SearchExecutor(words, search, ranking_context).find_offers(product_id))
 
-    def _run_guarded(self, run_search: Callable[[SearchQueryBuilder], ResultT]) -> ResultT:
+    def suggest(self, text: str, limit: int, ranking_context: RankingContext) -> list[str]:
+        """Return up to *limit* completions of a search text, each of which has results. Raises CorruptIndexError."""
+        return self._run_guarded(lambda words: suggestions.complete_text(words, text, limit, ranking_context))
+
+    def _run_guarded(self, run_search: Callable[[Vocabulary], ResultT]) -> ResultT:
         try:
-            return run_search(self._builder)
+            return run_search(self._vocabulary)
         except BaseException as error:
             if isinstance(error, NodeError) or not _is_corruption_error(error):
                 raise
@@ -223,17 +188,14 @@ class SearchIndex:
                 self._format_file.unlink(missing_ok=True)
             raise CorruptIndexError("The search index is being rebuilt. Please try again in a minute.") from error
 
-    def _create_query_builder(self) -> SearchQueryBuilder:
-        return SearchQueryBuilder(self._index.searcher(), self._schema, self._analyzer)
-
     def _delete(self, field: str, value: bytes | str) -> None:
-        self._writer.delete_documents_by_query(Query.term_query(self._schema, field, value, "basic"))
+        self._writer.delete_documents_by_query(engine.match_term(field, value))
 
     def _open_or_create(self) -> tuple[tantivy.Index, int]:
         try:
             if self._format_file.read_text() == INDEX_FORMAT:
                 index = self._open()
-                return index, _read_checkpoint(index.searcher(), self._schema)
+                return index, _read_checkpoint(index.searcher())
         except BaseException as error:
             if not _is_corruption_error(error):
                 raise
@@ -254,7 +216,7 @@ class SearchIndex:
         raise CorruptIndexError("The search index has an incompatible format.")
 
     def _open(self) -> tantivy.Index:
-        index = tantivy.Index(self._schema, str(self._directory))
+        index = tantivy.Index(engine.SCHEMA, str(self._directory))
         index.config_reader("manual")  # commit() reloads explicitly, so no thread has to watch the directory.
         index.reload()
         return index
@@ -265,12 +227,12 @@ def _is_corruption_error(error: BaseException) -> bool:
     return isinstance(error, OSError | ValueError | RuntimeError) or type(error).__name__ == "PanicException"
 
 
-def _read_checkpoint(searcher: tantivy.Searcher, schema: tantivy.Schema) -> int:
+def _read_checkpoint(searcher: tantivy.Searcher) -> int:
     """Return the sequence number of the last indexed database change, as stored in the index.
 
     Also reads a listing from the index as a check, so that most corruption is detected at startup.
     """
     for _, address in searcher.search(Query.all_query(), 2).hits:
         searcher.doc(address)
-    result = searcher.search(Query.term_query(schema, KEY, _CHECKPOINT_KEY, "basic"), 1)
+    result = searcher.search(engine.match_term(KEY, CHECKPOINT_KEY), 1)
     return int(searcher.doc(result.hits[0][1])[CHECKPOINT][0]) if result.hits else 0

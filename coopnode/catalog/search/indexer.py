@@ -20,8 +20,9 @@ from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
 
+from coopnode.catalog.models import ListingHits
 from coopnode.catalog.search.documents import hash_listing
-from coopnode.catalog.search.index import CorruptIndexError, ListingHits, SearchIndex
+from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, run_steps
 from coopnode.protocol.catalog.chunks import RecordChunk

@@ -50,10 +50,12 @@ _WORD_UNITS = "|".join(name.replace("_", r"\.? ?") for name in _UNIT_NAMES if na
 
 _NUMBER = r"(?:\d{1,4}[ -])?\d{1,2}/[1-9]\d?(?![\d/])|\d{1,3}(?:,\d{3}){2,4}|\d{1,15}(?:[.,]\d{1,6})?|\.\d{1,6}"
 # "a" is a unit only directly after the number, and "in" is none in "3 in 1".
-_UNIT = rf"""\ ?(?:"|''|%)|'(?!s)|(?:a|[ -]?(?!in[ -]?1(?![.,-]?\d|/| \d+/))(?:{_WORD_UNITS}))(?:(?![^\W_])\.?|(?=x\.?\d))"""
+_WORD_UNIT = rf"(?:a|[ -]?(?!in[ -]?1(?![.,-]?\d|/| \d+/))(?:{_WORD_UNITS}))(?:(?![^\W_])\.?|(?=x\.?\d))"
+_UNIT = rf"""\ ?(?:"|''|%)|'(?!s)|{_WORD_UNIT}"""
 _SIZE = re.compile(rf"({_NUMBER})({_UNIT})?")
 SIZES_PATTERN = re.compile(
-    rf"(?=[\d.])(?<![^\W_])(?>{_NUMBER})(?:{_UNIT})?(?: ?[x*] ?(?>{_NUMBER})(?:{_UNIT})?){{0,3}}(?![^\W_])"
+    rf"(?=[\d.])(?:(?<![^\W_])|(?<=\dx))"
+    rf"(?>{_NUMBER})(?:{_UNIT})?(?: ?[x*] ?(?>{_NUMBER})(?:{_UNIT})?){{0,3}}(?![^\W_])"
 )
 """Matches a number with an optional unit, or several joined by "x", as in "6 x 20 mm"."""
 _TOKEN = re.compile(rf"(\d+(?:\.\d+)?)({'|'.join({unit: None for unit, *_ in _UNIT_TABLE})})")

@@ -2,19 +2,39 @@
 
 from __future__ import annotations
 
+import re
 from functools import lru_cache
+from typing import TYPE_CHECKING
 
-import tantivy
+if TYPE_CHECKING:
+    import tantivy
 
 LANGUAGES = {"en": "english", "de": "german", "fr": "french"}
 """Languages with stemming enabled. Tantivy supports eighteen."""
 _SHORT_WORD_LENGTH = 3
+_PLURAL_ENDINGS = (
+    *(("", "s"), ("y", "ies"), ("f", "ves"), ("fe", "ves"), ("z", "ces"), ("e", "en"), ("u", "ux"), ("al", "aux")),
+    *((ending, ending + "es") for ending in ("s", "x", "ch", "sh", "o", "or", "el", "on", "ad")),
+)
+"""(singular, plural) endings of English, German, French and Spanish that rarely connect unrelated words."""
+_UMLAUT_SPELLING = re.compile("([aou])e(?=.{2})")
 
 
-@lru_cache(maxsize=4_096)
-def stem_words(words: tuple[str, ...], language: str) -> tuple[str, ...]:
-    """Return the stems of words that contain no spaces. *language* is a key of LANGUAGES."""
-    return tuple(_get_stemmer(language).analyze(" ".join(words)))
+@lru_cache(maxsize=8_192)
+def generate_inflections(word: str) -> tuple[str, ...]:
+    """Return a word and what may be its singular, plural or umlaut spelling in any language. Not all are words."""
+    if not word.isalpha() or len(word) < 2:
+        return (word,)
+    spellings = dict.fromkeys((word, _UMLAUT_SPELLING.sub(r"\1", word)))
+    forms = dict(spellings)
+    for spelling in spellings:
+        for singular, plural in _PLURAL_ENDINGS:
+            for old, new in ((singular, plural), (plural, singular)):
+                if spelling.endswith(old):
+                    form = spelling.removesuffix(old) + new
+                    if min(len(form), len(spelling)) >= _SHORT_WORD_LENGTH:
+                        forms[form] = None
+    return tuple(forms)
 
 
 @lru_cache(maxsize=65_536)
@@ -26,5 +46,7 @@ def stem_word(word: str, language: str) -> str:
 
 @lru_cache
 def _get_stemmer(language: str) -> tantivy.TextAnalyzer:
+    import tantivy  # Commands that never stem a word start faster without it.
+
     builder = tantivy.TextAnalyzerBuilder(tantivy.Tokenizer.whitespace())
     return builder.filter(tantivy.Filter.stemmer(LANGUAGES[language])).build()

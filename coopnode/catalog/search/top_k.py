@@ -1,55 +1,40 @@
-"""Top-k retrieval with fair, seeded tie-breaking. Stock is ignored, so positions stay stable during pagination.
+"""Reads the matches of a query in ranking order, with fair, seeded tie-breaking.
 
-There may be too many tied matches to fetch and shuffle them all. Listings are therefore hashed into buckets, and the
-seed assigns the buckets to ordered groups (*rounds*) of a few hundred matches. The query boosts the first rounds so
-that they are fetched first. Matches are then shuffled within each round.
+Among ties, every seller's first offer comes before any seller's second. That needs all tied matches, so hits are
+fetched in growing windows; the first one nearly always fills a page. A tie that is too large to fetch, such as the
+whole catalog, is served in *rounds*: seeded samples of the listings' hash buckets. Stock is ignored here, so that
+positions stay stable during pagination.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from functools import lru_cache
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from itertools import accumulate, groupby, takewhile
 from typing import Any, NamedTuple
 
 import tantivy
-from tantivy import Occur, Order, Query
+from tantivy import Order, Query
 
-from coopnode.catalog.search import ranking
-from coopnode.catalog.search.documents import (
-    BUCKET_COUNT,
-    FILTER_TERMS,
-    LISTING_HASH,
-    PRODUCT,
-    SELLER,
-    SELLER_BITS,
-    bucket_term,
-    get_bucket,
-)
+from coopnode.catalog.search import documents, engine, facets, ranking
+from coopnode.catalog.search.cursor import SortKey
+from coopnode.catalog.search.documents import BUCKET_COUNT, FAMILY, LISTING_HASH, PRODUCT, SELLER, SELLER_BITS, TERMS
 
-FETCH_LIMITS = (384, 5_000, 1_000, 5_000, 20_000)
-"""Number of matches fetched at each attempt ("step"). The next step is used if one is not enough."""
-FIRST_SHUFFLED_STEP = 2
-"""Index into `FETCH_LIMITS` from which the query itself boosts a seeded sample of the matches to break ties.
-
-With few ties, that costs more than it saves.
-"""
-_STEP_MATCH_LIMITS = (1_500, 10_000)
-"""Match counts up to which the first or second step probably fetches everything tied with the best match."""
-_INITIAL_ROWS = 64
-"""Rows ranked initially, plus ties with the last one. This is enough for a first page."""
-_ROUND_SIZE = 512
-"""Approximate number of matches per tie-break group ("round"); larger if a single hash bucket holds more."""
+MAX_HITS = 20_000
+"""The ranking ends after about this many matches."""
+ROUND_SIZE = 512
+"""The largest tie that is shuffled as a whole, and the approximate number of matches in a round."""
+_WINDOW_GROWTH = 6
 _SELLER_MASK = 2**SELLER_BITS - 1
-SortKey = tuple[int, int, int, int, int]
-"""A match's ascending sort key: the first five fields of `RankedHit`."""
+_Match = tuple[int, int, int, int | None, tantivy.DocAddress]
+"""(sort value, listing hash, product ID, family ID, address)"""
 
 
 class RankedHit(NamedTuple):
     """A match and its position. Instances compare in ranking order."""
 
     sort_value: int
-    """The negated score, or the value of the sort field."""
+    """The negated score, or the value of the sort column."""
     round: int
     turn: int
     """Number of tied offers of the same seller that come before this one."""
@@ -58,8 +43,8 @@ class RankedHit(NamedTuple):
     """Seeded tie-break keys of the seller and the listing."""
     listing_hash: int
     product_id: int
-    address_index: int
-    """Index into `TopHits.addresses`."""
+    family_id: int | None
+    address: tantivy.DocAddress
 
     @property
     def key(self) -> SortKey:
@@ -67,221 +52,131 @@ class RankedHit(NamedTuple):
         return self[:5]
 
 
-@dataclass(frozen=True, slots=True)
-class TieBreakShuffle:
-    """Parameters for shuffling search results with equal scores. They must stay the same on every page."""
+class HitOrder(NamedTuple):
+    """How matches are ordered: ascending by *column* if there is one, and otherwise by descending score."""
 
-    seed: int
-    total: int = 0
-    """Match count at the time of the first page, or 0 if not known yet."""
-
-    def get_rounds(self) -> Sequence[int]:
-        """Return a group number ("round") for each hash bucket of listings. Among tied matches, lower rounds rank
-        first.
-
-        Returns an empty sequence if there are few enough matches to shuffle them all at once.
-        """
-        if self.total <= FETCH_LIMITS[0]:
-            return ()
-        return _assign_rounds(self.seed, max(_ROUND_SIZE * BUCKET_COUNT // self.total, 1))
-
-    def count_fetchable_rounds(self, max_hits: int) -> int:
-        """Return how many groups of tied matches ("rounds") a fetch of *max_hits* hits can cover, at least 1."""
-        return max(max_hits * 9 // (10 * max(_ROUND_SIZE, self.total // BUCKET_COUNT)), 1)
+    column: str = ""
+    weight_column: str | None = None
+    """A column by which Tantivy multiplies scores."""
+    score_offset: int = 0
+    """A constant that every score includes and that is subtracted again."""
 
 
-def choose_first_step(expected: int, *, all_tied: bool) -> int:
-    """Choose how many search hits to fetch first, as an index into `FETCH_LIMITS`.
+class RankedHits:
+    """The matches of one query. Creating it runs the query once; iterating runs it again only if needed."""
 
-    *expected* is the number of matches that may have equal scores. Set *all_tied* if all scores are known to be equal.
-    """
-    if all_tied and expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP] * 9:
-        return FIRST_SHUFFLED_STEP + 1 + (expected // BUCKET_COUNT * 10 > FETCH_LIMITS[FIRST_SHUFFLED_STEP + 1] * 9)
-    limits = (FETCH_LIMITS[0],) if all_tied else _STEP_MATCH_LIMITS
-    return next((step for step, limit in enumerate(limits) if expected <= limit), FIRST_SHUFFLED_STEP)
+    def __init__(self, searcher: tantivy.Searcher, query: Query, order: HitOrder, seed: int, window: int) -> None:
+        self._searcher, self._query, self._order, self._window = searcher, query, order, window
+        self._multiplier, self._offset, self._prime = ranking.get_hash_parameters(seed)
+        self._result = self._search(query, window)
+        self.total: int = self._result.count  # type: ignore[attr-defined]  # Missing from the type stubs.
+        self.first_page_total = self.total
+        """Determines the size of rounds, which must not change between pages."""
 
+    @cached_property
+    def _first_window(self) -> list[_Match]:
+        return self._read(self._result)
 
-@lru_cache(maxsize=64)
-def _assign_rounds(seed: int, buckets_per_round: int) -> Sequence[int]:
-    rounds = [0] * BUCKET_COUNT
-    multiplier, offset, prime = ranking.get_hash_parameters(seed)
-    keys = [(number * multiplier + offset) % prime for number in range(1, BUCKET_COUNT + 1)]
-    for position, bucket in enumerate(sorted(range(BUCKET_COUNT), key=keys.__getitem__)):
-        rounds[bucket] = position // buckets_per_round
-    return tuple(rounds)
+    def sample_listing_hashes(self) -> list[int]:
+        """Return the listing hashes of the first window: of all matches if there are few."""
+        return [match[1] for match in self._first_window]
 
+    def __iter__(self) -> Iterator[RankedHit]:
+        matches, window, done, count = self._first_window, self._window, None, 0
+        while True:
+            boundary = matches[-1][0] if window < self.total and matches else None
+            for value, group in groupby(matches, _get_value):
+                if done is not None and value <= done:
+                    continue
+                tie = list(group)
+                if value != boundary:
+                    yield from self._break_tie(tie, in_rounds=len(tie) > ROUND_SIZE)
+                elif len(tie) > ROUND_SIZE:
+                    for round_tie in self._fetch_rounds(value):
+                        yield from self._break_tie(round_tie, in_rounds=True)
+                        if (count := count + len(round_tie)) > MAX_HITS:
+                            return
+                else:
+                    break
+                done = value
+            if boundary is None or window >= MAX_HITS:
+                return
+            window = min(window * _WINDOW_GROWTH, MAX_HITS)
+            matches = self._read(self._search(self._query, window))
 
-@dataclass(frozen=True, slots=True)
-class QueryPartition:
-    """A search query restricted to a group of sellers that have the same ranking `bonus`, such as for being nearby.
+    def _search(self, query: Query, limit: int) -> tantivy.SearchResult:
+        if self._order.column:
+            return self._searcher.search(query, limit, order_by_field=self._order.column, order=Order.Asc)
+        return self._searcher.search(query, limit, weight_by_field=self._order.weight_column)
 
-    One query per group is faster than having the index add each seller's bonus to every match.
-    """
+    def _read(self, result: tantivy.SearchResult) -> list[_Match]:
+        hits = result.hits
+        if not hits:
+            return []
+        values, addresses = zip(*hits, strict=True)
+        if not self._order.column:
+            offset = self._order.score_offset
+            values = tuple([offset - round(score) for score in values])
+        read_column: Any = self._searcher.fast_field_values
+        columns = (read_column(name, addresses) for name in (LISTING_HASH, PRODUCT, FAMILY))
+        return list(zip(values, *columns, addresses, strict=True))
 
-    query: Query
-    count: int
-    """Number of matches."""
-    bonus: int = 0
-    all_tied: bool = False
-    """Whether all matches have the same score."""
-    skipped_max_score: int | None = None
-    """Highest possible score of the matches that the query skips, or None if it skips none."""
-
-
-@dataclass(frozen=True, slots=True)
-class TopHits:
-    """The top-ranked matches of a search, in their final order."""
-
-    rows: list[RankedHit]
-    addresses: list[tantivy.DocAddress]
-    sample: list[tantivy.DocAddress]
-    """All fetched matches, including those whose position is not certain."""
-    is_complete: bool
-    """Whether `rows` is the entire ranking."""
-    shuffle: TieBreakShuffle
-
-
-def fetch_top_hits(
-    searcher: tantivy.Searcher,
-    schema: tantivy.Schema,
-    partitions: Sequence[QueryPartition],
-    shuffle: TieBreakShuffle,
-    step: int,
-    *,
-    column: str = "",
-    rounds: int | None = None,
-    max_hits: int = 0,
-    all_rows: bool = False,
-) -> TopHits:
-    """Return the top-ranked matches, sorted by score or else ascending by the index field *column*.
-
-    Fetches `FETCH_LIMITS[step]` hits, or *max_hits* if that is larger. Tied matches are fetched in random groups, and
-    *rounds* sets how many groups are fetched first. By default only enough hits for one page are ranked; *all_rows*
-    ranks as many as the fetch allows.
-    """
-    max_hits = max(max_hits, FETCH_LIMITS[step])
-    candidates: list[tuple[float, tantivy.DocAddress]] = []
-    cutoff: float | None = None
-    round_query = None
-    if step >= FIRST_SHUFFLED_STEP and rounds != 0 and not column and (bucket_rounds := shuffle.get_rounds()):
-        # If all matches are tied, one round fills a page. Otherwise the best matches are spread over all rounds.
-        hit_budget = max(max_hits, FETCH_LIMITS[FIRST_SHUFFLED_STEP + 1])
-        round_count = rounds or (
-            1 if partitions[0].all_tied and not all_rows else shuffle.count_fetchable_rounds(hit_budget)
-        )
-        terms = [bucket_term(bucket) for bucket, round_number in enumerate(bucket_rounds) if round_number < round_count]
-        clauses = [(Occur.Should, Query.term_query(schema, FILTER_TERMS, term, "basic")) for term in terms]
-        round_query = Query.const_score_query(Query.boolean_query(clauses), 0.5)
-    for partition in partitions:
-        hits, boundary = _search_partition(searcher, partition, round_query, max_hits, column)
-        candidates.extend(hits)
-        if boundary is not None:
-            # Some matches tied with the last one may not have been fetched.
-            cutoff = boundary if cutoff is None else min(cutoff, boundary) if column else max(cutoff, boundary)
-    sample = [address for _, address in candidates]
-    if cutoff is not None:
-        candidates = [hit for hit in candidates if (hit[0] < cutoff if column else hit[0] > cutoff)]
-    is_complete = cutoff is None
-    # If only subject matches were requested, a page needs just the first few.
-    row_count = _INITIAL_ROWS << 2 * (step if rounds is None else 1)
-    if not all_rows and len(candidates) > row_count:
-        if len(partitions) > 1:
-            candidates.sort(key=_get_hit_value, reverse=not column)
-        boundary = candidates[row_count - 1][0]
-        row_count = next(
-            (position for position in range(row_count, len(candidates)) if candidates[position][0] != boundary),
-            len(candidates),
-        )
-        is_complete = is_complete and row_count == len(candidates)
-        candidates = candidates[:row_count]
-    addresses = [address for _, address in candidates]
-    rows = _break_ties(searcher, [int(value if column else -value) for value, _ in candidates], addresses, shuffle)
-    return TopHits(rows, addresses, sample, is_complete, shuffle)
-
-
-def _get_hit_value(hit: tuple[float, tantivy.DocAddress]) -> float:
-    return hit[0]
-
-
-def _search_partition(
-    searcher: tantivy.Searcher, partition: QueryPartition, round_query: Query | None, max_hits: int, column: str
-) -> tuple[list[tuple[float, tantivy.DocAddress]], float | None]:
-    """Search the listings of one group of sellers. Return (top hits with their scores or sort values, cutoff).
-
-    The cutoff is the best score or sort value that an omitted match could have, or None if none was omitted.
-    """
-    query = partition.query
-    if round_query is not None:
-        # If all matches are tied, later rounds can be skipped entirely.
-        query = Query.boolean_query(
-            [(Occur.Must, query), (Occur.Must if partition.all_tied else Occur.Should, round_query)]
-        )
-    if column:
-        result = searcher.search(query, max_hits, count=False, order_by_field=column, order=Order.Asc)
-    else:
-        result = searcher.search(query, max_hits, count=False)
-    hits = [(value + partition.bonus, address) for value, address in result.hits] if partition.bonus else result.hits
-    skipped_score = (
-        partition.skipped_max_score
-        if partition.skipped_max_score is not None
-        else 0
-        if partition.all_tied and round_query is not None
-        else None
-    )
-    if len(hits) == partition.count or (len(hits) < max_hits and skipped_score is None):
-        return hits, None
-    bound = 0 if skipped_score is None else skipped_score + partition.bonus
-    return hits, max(bound, hits[-1][0]) if len(hits) == max_hits else bound
-
-
-def _break_ties(
-    searcher: tantivy.Searcher,
-    sort_values: Sequence[int],
-    addresses: list[tantivy.DocAddress],
-    shuffle: TieBreakShuffle,
-) -> list[RankedHit]:
-    """Rank matches. Within a tie, every seller's first offer comes before any seller's second."""
-    listing_hashes: Any = searcher.fast_field_values(LISTING_HASH, addresses)  # Integers, according to the schema.
-    product_ids: Any = searcher.fast_field_values(PRODUCT, addresses)
-    rounds = shuffle.get_rounds()
-    multiplier, offset, prime = ranking.get_hash_parameters(shuffle.seed)
-    round_numbers = (
-        [rounds[get_bucket(listing_hash)] for listing_hash in listing_hashes] if rounds else [0] * len(listing_hashes)
-    )
-    keyed = [
-        (
-            value,
-            round_number,
-            ((listing_hash & _SELLER_MASK) * multiplier + offset) % prime,
-            (listing_hash * multiplier + offset) % prime,
-            index,
-        )
-        for index, (value, round_number, listing_hash) in enumerate(
-            zip(sort_values, round_numbers, listing_hashes, strict=True)
-        )
-    ]
-    keyed.sort()
-    rows, turn, previous = [], 0, (0, -1, 0)
-    for value, round_number, seller_key, listing_key, index in keyed:
-        current = value, round_number, seller_key
-        turn = turn + 1 if previous == current else 0
-        previous = current
-        rows.append(
-            RankedHit(
-                value, round_number, turn, seller_key, listing_key, listing_hashes[index], product_ids[index], index
+    def _break_tie(self, tie: Sequence[_Match], *, in_rounds: bool) -> Iterator[RankedHit]:
+        multiplier, offset, prime = self._multiplier, self._offset, self._prime
+        keyed = sorted(
+            (
+                self._get_round(match[1]) if in_rounds else 0,
+                ((match[1] & _SELLER_MASK) * multiplier + offset) % prime,
+                (match[1] * multiplier + offset) % prime,
+                position,
             )
+            for position, match in enumerate(tie)
         )
-    rows.sort()
-    return rows
+        turns, turn, previous = [], 0, (-1, -1)
+        for round_number, seller_key, listing_key, position in keyed:
+            turn = turn + 1 if previous == (round_number, seller_key) else 0
+            previous = round_number, seller_key
+            turns.append((round_number, turn, seller_key, listing_key, position))
+        turns.sort()
+        for round_number, turn, seller_key, listing_key, position in turns:
+            value, *identity = tie[position]
+            yield RankedHit._make((value, round_number, turn, seller_key, listing_key, *identity))
+
+    def _get_round(self, listing_hash: int) -> int:
+        is_small = listing_hash & _SELLER_MASK in self._small_sellers
+        return 0 if is_small else self._rounds[documents.get_bucket(listing_hash)]
+
+    def _fetch_rounds(self, value: int) -> Iterator[list[_Match]]:
+        """Yield the matches with this sort value, round by round."""
+        buckets: dict[int, list[str]] = {}
+        for bucket, round_number in self._rounds.items():
+            buckets.setdefault(round_number, []).append(documents.bucket_term(bucket))
+        limit = 4 * max(ROUND_SIZE, self.total * len(buckets[0]) // BUCKET_COUNT)
+        for round_number, terms in buckets.items():
+            sample = engine.match_terms(TERMS, terms)
+            if round_number == 0:
+                sample = engine.match_any([sample, engine.match_terms(SELLER, list(self._small_sellers.values()))])
+            matches = self._read(self._search(engine.combine([self._query, engine.with_score(sample, 0)]), limit))
+            yield [match for match in matches if match[0] == value and self._get_round(match[1]) == round_number]
+
+    @cached_property
+    def _rounds(self) -> dict[int, int]:
+        """The round of each hash bucket, in the order of rounds."""
+        buckets_per_round = max(ROUND_SIZE * BUCKET_COUNT // max(self.first_page_total, 1), 1)
+        order = sorted(
+            range(BUCKET_COUNT), key=lambda bucket: ((bucket + 1) * self._multiplier + self._offset) % self._prime
+        )
+        return {bucket: position // buckets_per_round for position, bucket in enumerate(order)}
+
+    @cached_property
+    def _small_sellers(self) -> dict[int, str]:
+        """The sellers with the fewest matches, by seller bits. They are all in round 0, so that none is drowned out."""
+        counts = facets.count_values(self._searcher, self._query, [SELLER])[SELLER]
+        ascending = sorted(counts.values())
+        fitting = len(list(takewhile(ROUND_SIZE.__ge__, accumulate(ascending))))
+        too_many = ascending[fitting] if fitting < len(ascending) else ROUND_SIZE + 1
+        return {int(seller[: SELLER_BITS // 4], 16): seller for seller, count in counts.items() if count < too_many}
 
 
-def build_seller_rank_query(schema: tantivy.Schema, query: Query, ranks: Mapping[str, int]) -> Query:
-    """Restrict *query* to the sellers in *ranks*, and score matches so that the smallest rank comes first."""
-    max_score = max(ranks.values(), default=0) + 1
-    clauses = [
-        (Occur.Should, Query.const_score_query(Query.term_query(schema, SELLER, seller, "basic"), max_score - rank))
-        for seller, rank in ranks.items()
-    ]
-    return Query.boolean_query(
-        [(Occur.Must, Query.const_score_query(query, 0)), (Occur.Must, Query.boolean_query(clauses))]
-    )
+def _get_value(match: _Match) -> int:
+    return match[0]

@@ -80,12 +80,12 @@ def _build_secrecy_parameters() -> dict[str, PolicyParameter]:
 RANKING_PARAMETERS: dict[str, PolicyParameter] = {
     name: PolicyParameter(default, meaning, 0, 100, decision=NUMBER)
     for name, default, meaning in (
-        ("rank_title", 60, "search score when the title contains all query terms"),
-        ("rank_subject", 40, "search score when the last query term is the title's subject"),
-        ("rank_label", 30, "search score when the terms are in the brand, category or tags"),
-        ("rank_text", 10, "search score when the terms are in the description or attributes"),
-        ("rank_adjacency", 20, "search score when the terms are adjacent in the title"),
-        ("rank_brevity", 40, "search score when the title contains nothing else"),
+        ("rank_title", 60, "search weight of a query word in the title"),
+        ("rank_subject", 20, "search score when a query word is the title's subject"),
+        ("rank_label", 30, "search weight of a query word in the brand, category or tags"),
+        ("rank_text", 10, "search weight of a query word in the description or attributes"),
+        ("rank_adjacency", 10, "search score when the query's words are adjacent in the title"),
+        ("rank_brevity", 30, "search score for a title of one word; longer titles get less"),
         ("rank_proximity", 20, "search score when the seller is at the requested location"),
         ("rank_criterion", 0, "search score for each criterion the seller is attested for"),
         ("rank_freshness", 10, "search score when the seller has confirmed their catalog within a day"),

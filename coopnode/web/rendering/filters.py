@@ -320,7 +320,6 @@ def format_score_component(name: str) -> str:
     """Return the label for a component of a search result's score."""
     labels = {
         "code": _("matching product code"),
-        "exact_match": _("exact word match"),
         "rank_title": _("match in the title"),
         "rank_label": _("match in brand, category or tags"),
         "rank_text": _("match in the description"),

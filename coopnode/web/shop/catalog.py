@@ -62,7 +62,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            featured = get_search_service().search(tx, SearchQuery(limit=HOME_FEATURED))
+            featured = get_search_service().search(tx, SearchQuery(group_variants=True, limit=HOME_FEATURED))
             members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
             return {
                 "total": featured.total,
@@ -281,7 +281,8 @@ def get_seller_showcase(
     search_service: SearchService, tx: Transaction, catalog: CatalogReader, member_id: bytes, limit: int
 ) -> Json:
     """Return a sample of a member's products, and their categories."""
-    results = search_service.search(tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=limit))
+    query = SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, group_variants=True, limit=limit)
+    results = search_service.search(tx, query)
     return {"products": format_products(catalog, results), "categories": get_category_counts(results)}
 
 

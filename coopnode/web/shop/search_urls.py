@@ -98,6 +98,7 @@ class SearchParams:
             criteria=tuple(filter(None, (get_param("criterion", ANY),))),
             near=near,
             sort=SearchSort.RELEVANCE if sort is SearchSort.DISTANCE and near is None else sort,
+            group_variants=True,
             limit=limit,
             cursor=self.cursor,
             explain=self.explain,

@@ -73,6 +73,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 category=tuple(category.split(CATEGORY_SEPARATOR)) if category else (),
                 seller=member_id,
                 grouping=ProductGrouping.NONE,
+                group_variants=True,
                 limit=LISTINGS_PER_PAGE,
                 cursor=request.query.get("after", ""),
             )

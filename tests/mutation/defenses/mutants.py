@@ -123,19 +123,22 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/query_builder.py",
+        "coopnode/catalog/search/executor.py",
         (
-            "[: tokenizer.MAX_QUERY_TOKENS]",
-            "",
-            "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used",
-        ),
-        (
-            "        if not tokens:",
-            "        if search.text:\n"
-            "            return CompiledQuery((), (), "
-            "(tantivy.Index(self.schema).parse_query_lenient(search.text)[0],))\n"
-            "        if not tokens:",
+            "        self._currency = search.currency or vocabulary.default_currency",
+            "        self._currency = search.currency or vocabulary.default_currency\n"
+            "        import tantivy\n"
+            "        raw = tantivy.Index(engine.SCHEMA).parse_query_lenient(search.text, [documents.TITLE])[0]\n"
+            "        self._match_text = lambda _: raw",
             "unit/catalog/search/test_index.py::test_tantivy_query_syntax_is_not_interpreted",
+        ),
+    ),
+    *_in_file(
+        "coopnode/catalog/search/title_terms.py",
+        (
+            "    if len(set(keys)) == len(keys):",
+            "    if keys:",
+            "unit/catalog/search/test_text_query.py::test_stuffing_gains_no_place",
         ),
     ),
     *_in_file(
@@ -147,8 +150,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
         ("[:MAX_QUERY_CHARS]", "", "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used"),
         (
-            "range(MAX_QUERY_TOKENS)",
-            "range(500)",
+            "_iter_tokens(text), MAX_QUERY_WORDS",
+            "_iter_tokens(text), 500",
             "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used",
         ),
     ),

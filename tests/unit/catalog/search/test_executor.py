@@ -15,7 +15,6 @@ from hypothesis import strategies as st
 from coopnode.catalog.models import ProductGrouping, ProductHit, SearchLocation, SearchQuery, SearchSort
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.search import ranking
-from coopnode.catalog.search.query_variants import SYNONYM_THRESHOLD
 from coopnode.catalog.search.ranking import RankingWeights
 from coopnode.catalog.search.ranking_context import SellerSignals
 from coopnode.common.errors import InvalidInputError
@@ -239,6 +238,22 @@ def test_grouping_can_be_restricted_or_disabled(shops: SearchHarness) -> None:
         assert [len(shops.search(text, grouping=same).products) for text in ("tea towel", "lamp")] == [towels, lamps]
 
 
+def test_variant_family_is_one_result(shops: SearchHarness) -> None:
+    for name in ("cora", "dora"):
+        sizes: dict[str, Listing | str] = {
+            f"{name}-{size}": {"title": f"Striped {name} shirt - {size}", "variant_of": "shirt"} for size in ("M", "XL")
+        }
+        shops.add_listings(name, sizes)
+    assert len(shops.search_skus("shirt")) == 4
+    assert sorted(sku[:4] for sku in shops.search_skus("shirt", group_variants=True)) == ["cora", "dora"]
+    assert len(collect_pages(shops, "shirt", group_variants=True, limit=1)) == 2
+    assert sorted(shops.search_skus("shirt xl", group_variants=True)) == ["cora-XL", "dora-XL"]
+    for sold_out, left in (("M", "XL"), ("XL", "M")):
+        shops.set_quantity("cora", f"cora-{sold_out}", 0)
+        shops.set_quantity("cora", f"cora-{left}", 1)
+        assert shops.search_skus("cora shirt", group_variants=True, in_stock=True) == [f"cora-{left}"]
+
+
 def test_product_is_in_stock_if_any_seller_has_it(shops: SearchHarness) -> None:
     shops.add_listings("cora", {"c-1": {**BOLT, "title": "Sechskantschraube M8x40"}})
     shops.set_quantity("anna", "bolt", 0)
@@ -311,6 +326,15 @@ def test_pagination_is_stable_while_stock_changes(many_shops: SearchHarness) -> 
     assert max(seen.values()) == 1
 
 
+def test_pagination_is_stable_while_word_frequencies_change(many_shops: SearchHarness) -> None:
+    many_shops.add_listings("rival", {f"r{number}": f"Blue lamp shade {number}" for number in range(30)})
+    options: dict[str, Any] = {"limit": 100, "grouping": ProductGrouping.NONE}
+    first = many_shops.search("blue lamp", **options)
+    many_shops.add_listings("newcomer", {f"n{number}": "Blue vase" for number in range(400)})
+    second = many_shops.search("blue lamp", cursor=first.cursor, **options)
+    assert len({item.offer.sku for item in (*first.products, *second.products)}) == 200
+
+
 def test_cursor_survives_daily_seed_change(many_shops: SearchHarness) -> None:
     first = many_shops.search("lamp", limit=50, grouping=ProductGrouping.NONE)
     many_shops.update_context(seed=77)
@@ -329,7 +353,7 @@ def test_cursor_survives_daily_seed_change(many_shops: SearchHarness) -> None:
         "x",
         "1.2.3",
         "-1.1.0.0.0.0.0.0",
-        "1.0.0.0.0.0.0.0",
+        "1.1.0.0.0.0.0.0.0",
         "f" * 90 + ".1.0.0.0.0.0.0",
         "1.1." + "f" * 30 + ".0.0.0.0.0",
         "é",
@@ -420,13 +444,9 @@ def test_quoted_phrase_is_not_expanded(shops: SearchHarness) -> None:
     assert shops.search('"spelt flour"').is_partial_match, "no listing has the phrase, so the query is relaxed"
 
 
-def test_synonyms_are_used_only_when_exact_matches_are_few(shops: SearchHarness) -> None:
+def test_synonyms_rank_below_literal_matches(shops: SearchHarness) -> None:
     shops.add_listings("bert", {"long": "Farine pour ceux qui aiment l'épeautre et font leur pain le dimanche"})
     assert shops.search_skus("farine épeautre") == ["long", "spelt"]
-    shops.add_listings(
-        "bert", {f"more{number}": f"Farine épeautre {number} du moulin" for number in range(SYNONYM_THRESHOLD)}
-    )
-    assert "spelt" not in shops.search_skus("farine épeautre")
     assert shops.search_skus("farine épeautre", synonyms_only=True) == ["spelt"], "synonyms can be requested explicitly"
 
 
@@ -497,6 +517,8 @@ def test_explanation_sums_to_score(shops: SearchHarness, typed: str) -> None:
     assert products
     for item in products:
         assert sum(component.score for component in item.score_components) == item.offer.score, item
+        brevity = sum(component.score for component in item.score_components if component.name == "rank_brevity")
+        assert not typed or 1_000 < brevity < 4_100 + item.offer.score / 64, "the remainder is only the title's length"
         assert all(reason.text.endswith(".") for reason in item.score_components)
 
 

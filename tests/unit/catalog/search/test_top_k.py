@@ -71,9 +71,7 @@ def test_large_tie_groups_are_sampled_fairly(
     """With more ties than one fetch returns, the seed picks among them and paging still shows each once."""
     per_seller = 1_536 // SELLERS
     if crowded:
-        monkeypatch.setattr(top_k, "_ROUND_SIZE", 2)
-        monkeypatch.setattr(top_k, "_STEP_MATCH_LIMITS", (16, 16))
-        monkeypatch.setattr(top_k, "FETCH_LIMITS", (16, 16, 64, 64, 20_000))
+        monkeypatch.setattr(top_k, "ROUND_SIZE", 5)
     for number in range(SELLERS):
         shops.add_listings(f"seller {number}", {f"{number}-{item}": "Blue reading lamp" for item in range(per_seller)})
     seen: Counter[str] = Counter()
@@ -96,15 +94,19 @@ def test_large_tie_groups_are_sampled_fairly(
     assert (len(shown), max(shown.values())) == (per_seller * SELLERS, 1)
 
 
+def test_small_sellers_are_not_drowned_out_in_a_large_tie(shops: SearchHarness) -> None:
+    shops.add_listings("greedy", {f"{number}": "Blue reading lamp" for number in range(4_000)})
+    for number in range(4):
+        shops.add_listings(f"seller {number}", {"sku": "Blue reading lamp"})
+    for query in ("lamp", ""):
+        assert set(count_top_placements(shops, query, 5, 5).values()) == {5}
+
+
 def test_tie_break_order_is_unbiased() -> None:
+    seeds = (ranking.derive_query_seed(ranking.derive_daily_seed(b"x", day), "lamp") for day in range(2_000))
+    hashes = [ranking.get_hash_parameters(seed) for seed in seeds]
     for first, second in ((1, 2), (0, 2**63), (7, 7 * 2**24)):
-        before = sum(
-            ranking.compute_tie_break_key(first, seed) < ranking.compute_tie_break_key(second, seed)
-            for seed in (
-                ranking.derive_query_seed(ranking.derive_daily_seed(b"x", day), "lamp") for day in range(2_000)
-            )
-        )
-        assert 900 < before < 1_100
+        assert 900 < sum((first * a + b) % p < (second * a + b) % p for a, b, p in hashes) < 1_100
 
 
 def test_seed_depends_on_block_day_and_normalized_query() -> None:
