@@ -19,7 +19,7 @@ MAX_QUERY_CHARS = 500
 MAX_QUERY_WORDS = 16
 """Further words are ignored, which bounds the cost of a search."""
 _CHUNK_PATTERN = re.compile(r'(?:([^\s:"]+):(?=\S))?(?:"([^"]*)"?|(\S+))')
-_MINUS_PATTERN = re.compile(r"(?<!\S)-(?=[^\W\d_])")
+_MINUS_PATTERN = re.compile(r"(?<!\S)-(?=[^\W\d_]+(?![\w-]))")
 _FREE_MARK = "ǂ"
 """A letter that marks the word of "sugar-free" while the text is being scanned."""
 

@@ -92,10 +92,11 @@ class TextQuery:
         self._word_queries = [engine.match_best(clause.queries) for clause in self._words]
         self._subject = self._score_subject(expansions, shares)
         self._add_adjacency_bonuses(expansions)
-        self.excluded = [self._match_excluded(word) for word in parsed.excluded]
+        self._code = self._score_code(is_one_seller)
+        is_only_code = self._code.queries and not parsed.words  # An SKU may start with a minus sign.
+        self.excluded = [] if is_only_code else [self._match_excluded(word) for word in parsed.excluded]
         """Listings that have what the buyer does not want."""
         self._phrases = [query for phrase in parsed.phrases for query in self._iter_phrase_queries(phrase)]
-        self._code = self._score_code(is_one_seller)
         known = len(self._words)
         is_level_0_stricter = known < len(parsed.words) or bool(self._phrases)
         most = known if is_level_0_stricter else known - 1
