@@ -17,9 +17,16 @@ from functools import partial
 from typing import Any
 
 from coopnode.catalog import product_grouping, product_identity, product_matching, variants
-from coopnode.catalog.models import OfferComparison, OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults
+from coopnode.catalog.models import (
+    ListingHits,
+    OfferComparison,
+    OfferHit,
+    ProductGrouping,
+    ProductHit,
+    SearchQuery,
+    SearchResults,
+)
 from coopnode.catalog.product_grouping import Listing
-from coopnode.catalog.models import ListingHits
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.seller_ranking_factors import SellerSignalsCache

@@ -139,5 +139,8 @@ def _get_sort_key(score: MatchScore) -> tuple[tuple[int, ...], bool, float]:
 def _has_code(listing: Mapping[str, Any], text: str) -> bool:
     if not any(map(str.isdigit, text)):  # A coffee machine with the SKU "coffee" is no match for that word.
         return False
-    codes = (listing.get("sku", ""), listing.get("mpn", ""), tokenizer.normalize_gtin(listing.get("gtin", "")))
-    return not set(map(tokenizer.normalize_code, codes)).isdisjoint(tokenizer.get_candidate_codes(text))
+    code = tokenizer.normalize_code(text)
+    is_gtin = len(code) >= 8 and code.zfill(14) == listing.get("gtin", "").zfill(14)
+    return is_gtin or (
+        bool(code) and code in (tokenizer.normalize_code(listing.get(name, "")) for name in ("sku", "mpn"))
+    )

@@ -12,8 +12,9 @@ from coopnode.common.errors import InvalidInputError
 
 SortKey = tuple[int, int, int, int, int]
 """A match's ascending sort key: the first five fields of `top_k.RankedHit`."""
+_VALUE_BIAS = 2**24  # Makes negated scores positive.
 _PATTERN = re.compile(
-    r"[0-9a-f]{1,32}\.[0-9a-f]{1,10}\.[0-4]\.-?[0-9a-f]{1,16}(\.[0-9a-f]{1,16}){4}(\.[1-9a-f][0-9a-f]{0,3}){0,16}"
+    r"[0-9a-f]{1,32}\.[0-9a-f]{1,10}\.[0-4]\.[0-9a-f]{1,17}(\.[0-9a-f]{1,16}){4}(\.[1-9a-f][0-9a-f]{0,3}){0,16}"
 )
 
 
@@ -29,7 +30,8 @@ class SearchCursor:
     idfs: tuple[int, ...]
 
     def __str__(self) -> str:
-        return ".".join(f"{number:x}" for number in (self.seed, self.total, self.level, *self.key, *self.idfs))
+        numbers = (self.seed, self.total, self.level, self.key[0] + _VALUE_BIAS, *self.key[1:], *self.idfs)
+        return ".".join(f"{number:x}" for number in numbers)
 
     @classmethod
     def parse(cls, text: str) -> SearchCursor:
@@ -39,4 +41,4 @@ class SearchCursor:
         seed, total, level, value, round_number, turn, seller, listing, *idfs = (
             int(part, 16) for part in text.split(".")
         )
-        return cls(seed, total, level, (value, round_number, turn, seller, listing), tuple(idfs))
+        return cls(seed, total, level, (value - _VALUE_BIAS, round_number, turn, seller, listing), tuple(idfs))

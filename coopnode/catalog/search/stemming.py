@@ -17,16 +17,20 @@ _PLURAL_ENDINGS = (
     *((ending, ending + "es") for ending in ("s", "x", "ch", "sh", "o", "or", "el", "on", "ad")),
 )
 """(singular, plural) endings of English, German, French and Spanish that rarely connect unrelated words."""
+_OTHER_ENDINGS = {"de": ("e", "n", "en", "er", "es"), "fr": ("e", "es")}
 _UMLAUT_SPELLING = re.compile("([aou])e(?=.{2})")
 
 
 @lru_cache(maxsize=8_192)
-def generate_inflections(word: str) -> tuple[str, ...]:
-    """Return a word and what may be its singular, plural or umlaut spelling in any language. Not all are words."""
+def generate_inflections(word: str, language: str = "") -> tuple[str, ...]:
+    """Return a word and what may be its singular, plural or umlaut spelling in any language. Not all are words.
+
+    If the word's *language* is known, its less distinctive endings are added too.
+    """
     if not word.isalpha() or len(word) < 2:
         return (word,)
     spellings = dict.fromkeys((word, _UMLAUT_SPELLING.sub(r"\1", word)))
-    forms = dict(spellings)
+    forms = spellings | dict.fromkeys(word + ending for ending in _OTHER_ENDINGS.get(language, ()))
     for spelling in spellings:
         for singular, plural in _PLURAL_ENDINGS:
             for old, new in ((singular, plural), (plural, singular)):

@@ -27,8 +27,6 @@ _TOKEN_PATTERN = re.compile(
     rf"({SIZES_PATTERN.pattern})|(m\d\d?(?=x\d)|{_LETTER}+(?:\++(?!{_LETTER}))?)(?:'s\b|x)?|[,(|;:]| - "
 )
 _NON_ALPHANUMERIC = bytes(byte for byte in range(128) if not chr(byte).isalnum())
-_UNIT_PATTERN = re.compile(r"(\d)([a-z])")
-_DIMENSION_PATTERN = re.compile(r"\bx(\d)")
 _WORD_PATTERN = re.compile(r"[^\W_]+")
 
 
@@ -68,15 +66,6 @@ def scan_text(folded: str) -> list[tuple[str, str]]:
     Pass *sizes* to `measures.read_sizes`.
     """
     return _TOKEN_PATTERN.findall(folded.replace("_", " "))
-
-
-def fold_title(text: str) -> str:
-    """Normalize a title with `fold_text` and split numbers from letters: "M6x20 2.5kg" becomes "m6 x 20 2.5 kg"."""
-    folded = fold_text(text)
-    if is_alphabetic(folded):
-        return folded
-    separated = _UNIT_PATTERN.sub(r"\1 \2", folded)
-    return folded if separated == folded else _DIMENSION_PATTERN.sub(r"x \1", separated)
 
 
 def split_words(text: str) -> list[str]:

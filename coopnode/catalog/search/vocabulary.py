@@ -139,7 +139,9 @@ class Vocabulary:
     def _remember(self, cache_key: object, found: list[WordMatch]) -> WordExpansion:
         best: dict[object, WordMatch] = {}
         for match in sorted(found, key=lambda match: -match.kind.percent):
-            best.setdefault((match.field, match.term or id(match)), match)
+            # A stem match holds only in one language, so it does not replace a weaker match of the same term.
+            is_universal = match.term and match.kind is not MatchKind.STEM
+            best.setdefault((match.field, match.term) if is_universal else id(match), match)
         matches = tuple(best.values())
         in_titles = [match for match in matches if match.field == TITLE]
         subjects = {to_key(match.term): match.kind for match in reversed(in_titles) if match.term}
@@ -308,7 +310,7 @@ class Vocabulary:
                 name.is_language_specific and name.language not in self._languages
             ):
                 continue
-            parts = [generate_inflections(word) for word in name.words]
+            parts = [generate_inflections(word, name.language) for word in name.words]
             if len(parts) > 1:
                 matches = self._match_all(MatchKind.SYNONYM, TITLE, parts)
             else:
