@@ -238,7 +238,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
             _RUN_STATUS_LABELS[run.status],
             run.new,
             run.changed,
-            run.removed,
+            run.removed + run.paused,
             run.invalid,
         )
         for run in result.runs
@@ -322,7 +322,7 @@ def _print_run(name: str, run: FeedRunResult, *, as_json: bool) -> None:
         print_differences(run.differences)
         output.print_line(
             f"{_RUN_STATUS_LABELS[run.status].capitalize()}: {run.new} new, {run.changed} changed, "
-            f"{run.removed} removed, of {output.pluralize(run.read, 'product')} read."
+            f"{run.removed + run.paused} removed, of {output.pluralize(run.read, 'product')} read."
         )
         _print_problems(name, run)
     if run.status is FeedRunStatus.FAILED:
@@ -353,4 +353,6 @@ def _format_status(view: FeedView) -> str:
         return f"needs confirmation: {view.error_message}"
     if view.failures:
         return f"failing: {view.error_message}"
+    if view.is_degraded:
+        return f"degraded: {view.error_message} See `coopnode feed log {view.name}`."
     return "up to date" if view.last_run else "not run yet"

@@ -1,8 +1,7 @@
 """Compare a feed's draft (its staged, unpublished records) with the catalog, run the safety checks and publish.
 
-A feed changes or removes only the records that it imported. If a file has unreadable rows, no listing is removed,
-because it may be in one of those rows. If a shop's API returns unreadable products, only their listings are exempt from
-removal.
+A feed changes or removes only the records that it imported. A product that cannot be read is not removed but paused: it
+is taken off sale until it can be read again, because its old price and stock may be wrong.
 """
 
 from __future__ import annotations
@@ -24,6 +23,7 @@ from coopnode.inventory.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.inventory.feeds.shop_product_validator import get_product_id
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.diff import ImportDiff
+from coopnode.inventory.importers.patches import WITHDRAWAL
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.plan import diff_listings
 from coopnode.inventory.rpc_schemas import FinishImport
@@ -47,6 +47,8 @@ class FeedPlan:
     run: FeedRunResult
     impact: FeedImpact
     removed: RemovedKeys
+    paused: list[bytes]
+    """The keys of the listings to take off sale."""
 
     @property
     def can_publish(self) -> bool:
@@ -74,22 +76,23 @@ def plan_feed_run(
         key for collection, key in removed if collection == STOCK and _sku_from_key(key) not in removed_skus
     ]
     diff, impact = _compare_draft(tx, context, removed_listings, removed_locations)
+    paused = _find_paused(tx, context, feed, source, removed_skus)
     previous_count = tx.feeds.count_owned_records(feed.name, LISTING)
     # An incremental sync sees only changed prices and quantities, so it can overestimate the impact but never
     # underestimate it. If it is held, a full sync decides.
     current_count = previous_count - len(removed_listings) if is_incremental else report.imported
-    impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings))
+    impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings) + len(paused))
     preview = diff.to_preview()
     hold_reason = (None if is_incremental else _check_bad_rows(report)) or check_impact(impact, accepted)
     if dry_run:
         status = FeedRunStatus.DRY_RUN
     elif hold_reason or (is_incremental and _has_reassigned_skus(tx, feed, source)):
         status = FeedRunStatus.NEEDS_CONFIRMATION
-    elif preview.new or preview.changed or preview.withdrawn or removed_listings:
+    elif preview.new or preview.changed or preview.withdrawn or removed_listings or paused:
         status = FeedRunStatus.PUBLISHED
     else:
         status = FeedRunStatus.UNCHANGED
-    warning = Message("Some rows could not be read. Correct them in the source. The others were published.")
+    warning = Message("Some products could not be read. Correct them in the source. The others were published.")
     run = structs.replace(
         run,
         status=status,
@@ -97,6 +100,7 @@ def plan_feed_run(
         new=preview.new,
         changed=preview.changed,
         removed=len(removed_listings) + preview.withdrawn,
+        paused=len(paused),
         invalid=report.invalid,
         skipped=report.skipped,
         is_incremental=is_incremental,
@@ -104,19 +108,20 @@ def plan_feed_run(
         bad_rows=report.bad_rows,
         differences=preview.differences,
     )
-    return FeedPlan(run, impact, removed)
+    return FeedPlan(run, impact, removed, paused)
 
 
 def apply_feed_plan(
-    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: RemovedKeys
+    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
 ) -> PostCommit:
-    """Publish the records that a feed imported. The `removed` ones are deleted or marked sold out, as configured."""
+    """Publish the records that a feed imported. The removed ones are deleted or marked sold out, as configured."""
     if tx.feeds.get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
-    tx.feeds.release_records(feed.name, removed)
+    tx.feeds.release_records(feed.name, plan.removed)
     tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
     tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
-    tx.pending_edits.add_to_draft(list(_removal_records(context, feed, removed)))
+    tx.pending_edits.add_to_draft(list(_removal_records(context, feed, plan.removed)))
+    tx.pending_edits.add_to_draft([(LISTING, key, WITHDRAWAL) for key in plan.paused])
     _, post_commit = import_operations.finish_import(tx, context, FinishImport())
     return post_commit
 
@@ -141,6 +146,22 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
         return removed
     synced_skus = tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
     return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
+
+
+def _find_paused(
+    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: set[bytes]
+) -> list[bytes]:
+    """Return the keys of the published listings that the source has, but that are unreadable or not for sale there."""
+    shop, stream = source.shop_sync, StreamId(context.member_id, STREAM_PUBLIC)
+    if shop is None and (not source.report.invalid or feed.missing_policy is MissingProductPolicy.KEEP):
+        return []
+    # An unreadable row of a file has no reliable SKU, so it may be any of the missing products.
+    missing = {
+        key for collection, key in tx.feeds.list_missing_from_draft(feed.name) if collection == LISTING
+    } - removed
+    if missing and shop is not None:
+        missing &= tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
+    return sorted(key for key in missing if tx.catalogs.get(stream, LISTING, key) is not None)
 
 
 def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> bool:

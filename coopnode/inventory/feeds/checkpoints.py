@@ -10,6 +10,7 @@ import json
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
+from hashlib import sha256
 
 from coopnode.inventory.feeds.connector_protocol import FeedResponse
 
@@ -27,6 +28,8 @@ class SyncCursor:
     """The number of products."""
     read_s: int = 0
     """The time of the sync according to the Date header, or 0 if there was none."""
+    settings: str = ""
+    """A digest of what affects prices without changing a product's date, such as the currency and tax rates."""
 
     def to_text(self) -> str:
         """Serialize the cursor."""
@@ -52,10 +55,13 @@ def parse_cursor(text: str) -> SyncCursor | None:
     return SyncCursor(**json.loads(text)) if text else None
 
 
-def build_cursor(newest_s: int, count: int, response: FeedResponse) -> SyncCursor:
-    """Build a sync cursor from the time of a shop's latest change, `newest_s`, but no later than the Date header."""
+def build_cursor(newest_s: int, count: int, response: FeedResponse, settings: object = None) -> SyncCursor:
+    """Build a sync cursor from the time of a shop's latest change, `newest_s`, but no later than the Date header.
+
+    `settings` is any value whose `repr` changes when all products must be read again.
+    """
     read_s = _response_time_s(response)
-    cursor = SyncCursor(newest_s, count, read_s)
+    cursor = SyncCursor(newest_s, count, read_s, sha256(repr(settings).encode()).hexdigest()[:16])
     return replace(cursor, newest_s=min(newest_s, read_s)) if read_s else cursor
 
 

@@ -1,28 +1,29 @@
 """Fetch a feed's source into a local file, without touching the catalog.
 
-Local files are used in place, URLs are downloaded and shop APIs are saved as NDJSON. The result is imported like any
-other file, so a slow shop blocks nothing else.
+Local files are used in place, URLs are downloaded and a shop's products are saved as draft records. The
+import starts afterward, so a slow shop blocks nothing else.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+import msgpack
 import msgspec
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.inventory.exporters import ndjson
 from coopnode.inventory.feeds import connectors, file_source
 from coopnode.inventory.feeds.connector_protocol import FullSyncRequiredError, ProductBatch, with_retries
 from coopnode.inventory.feeds.credentials import FeedSecrets, build_auth_headers
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import LOCAL_KINDS, FeedConfig, FeedKind
 from coopnode.inventory.feeds.shop_product_validator import ShopProductValidator
+from coopnode.inventory.importers.patches import EncodedRecord
 from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 
 FULL_SYNC_INTERVAL_MS = 25 * 60 * 60 * 1_000
@@ -125,12 +126,11 @@ async def _sync_shop(
     currency: str,
 ) -> FetchResult:
     """Fetch a web shop's products, or only the changes since a checkpoint. Raises FullSyncRequiredError."""
-    file, report = directory / "shop.ndjson", ImportReport()
-    validator = ShopProductValidator(report, {} if checkpoint is None else checkpoint.errors)
+    file, report = directory / "shop.records", ImportReport()
+    validator = ShopProductValidator(report, {} if checkpoint is None else checkpoint.errors, now_ms)
 
     async def save_batch(batch: ProductBatch) -> None:
-        text = "".join(ndjson.write_catalog(validator.validate_batch(batch), None))
-        await asyncio.to_thread(_append, file, text)
+        await asyncio.to_thread(_append, file, list(validator.validate_batch(batch)))
         client.check_file_size(file)
 
     file.write_bytes(b"")
@@ -144,7 +144,7 @@ async def _sync_shop(
     sync_info = ShopSyncInfo(
         validator.remote_ids, validator.product_ids, validator.errors, validator.is_complete, checkpoint is not None
     )
-    return FetchResult(file, "ndjson", report, new_checkpoint.to_text(), sync_info)
+    return FetchResult(file, "", report, new_checkpoint.to_text(), sync_info)
 
 
 def check_unchanged(config: FeedConfig, fetched: FetchResult) -> None:
@@ -157,6 +157,12 @@ async def ignore_batch(_: ProductBatch) -> None:
     """Do nothing. Used as the product batch callback for shop API calls that return no products."""
 
 
-def _append(file: Path, text: str) -> None:
-    with file.open("a", encoding="utf-8") as stream:
-        stream.write(text)
+def read_shop_records(file: Path) -> Iterator[EncodedRecord]:
+    """Yield the draft records that a sync of a shop has saved."""
+    with file.open("rb") as stream:
+        yield from msgpack.Unpacker(stream, use_list=False)
+
+
+def _append(file: Path, records: list[EncodedRecord]) -> None:
+    with file.open("ab") as stream:
+        stream.writelines(map(msgpack.packb, records))

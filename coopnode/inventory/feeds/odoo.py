@@ -9,6 +9,7 @@ Reference: Odoo 19, External JSON-2 API; models product.product, account.tax, st
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Generator
 from decimal import Decimal, InvalidOperation
 from http import HTTPStatus
@@ -16,7 +17,6 @@ from typing import Any
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.money import parse_price
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds import checkpoints
 from coopnode.inventory.feeds.checkpoints import SyncCursor
@@ -31,24 +31,28 @@ from coopnode.inventory.feeds.connector_protocol import (
 )
 from coopnode.inventory.feeds.models import FeedConfig
 from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import BadRow, SkippedRow
+from coopnode.inventory.importers.html_to_text import truncate_utf8
+from coopnode.inventory.importers.models import BadRow, ReadContext, SkippedRow
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, RowResult
-from coopnode.protocol.limits import MAX_QUANTITY_MILLI
+from coopnode.inventory.importers.row_prices import round_price
+from coopnode.inventory.importers.sizes import parse_size
+from coopnode.protocol.limits import MAX_QUANTITY_MILLI, MAX_TEXT_BYTES
 from coopnode.protocol.orders.totals import BP_SCALE
 
 PAGE_SIZE = 500
 _PRODUCT_FIELDS = (
     *("id", "display_name", "name", "default_code", "barcode", "lst_price", "currency_id", "description_sale"),
     *("categ_id", "weight", "uom_id", "is_storable", "free_qty", "product_tmpl_id", "website_url", "sale_ok", "active"),
-    "taxes_id",
+    *("taxes_id", "weight_uom_name", "product_template_attribute_value_ids"),
 )
 _FOR_SALE = (("sale_ok", "=", True), ("active", "=", True))
 _CHANGE_FIELDS = ("create_date", "write_date", "sale_ok", "active")
 _TRACKED_MODELS = ("product.product", "stock.quant", "stock.move")
 """Models whose `write_date` reflects a change to a product or its stock."""
+_OPTION_MODEL = "product.template.attribute.value"
+"""The options of variants. Changing an option's extra price leaves the dates of its products unchanged."""
 _ROOT_CATEGORY = "All / "
-"""Odoo's prefix for every category path."""
+"""The prefix of every category path in databases created before Odoo 19."""
 
 
 class OdooConnector:
@@ -62,6 +66,7 @@ class OdooConnector:
             self._headers["X-Odoo-Database"] = feed.database
         self._currency = feed.currency
         self._taxes: dict[int, Json] = {}
+        self._options: dict[int, Json] = {}
 
     def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
         """Read all saleable products, or those changed since `cursor`."""
@@ -69,13 +74,18 @@ class OdooConnector:
         if not isinstance(available_fields, dict) or "lst_price" not in available_fields:
             raise FeedSourceError("The credentials lack permission. Grant them read access to products and stock.")
         field_names = [name for name in _PRODUCT_FIELDS if name in available_fields]
+        if "taxes_id" in field_names:
+            taxes = yield from self._fetch_all(
+                "account.tax",
+                ["amount", "amount_type", "price_include"],
+                [("type_tax_use", "=", "sale"), ("active", "in", [True, False])],
+            )
+            self._taxes = {record["id"]: record for record in taxes}
         current = yield from self._fetch_cursor(has_stock="free_qty" in available_fields)
         previous = checkpoints.parse_cursor(cursor)
-        if "taxes_id" in field_names:
-            yield from self._load_taxes()
         if previous is None:
             yield from self._fetch_products(field_names, default_currency, list(_FOR_SALE))
-        elif current is None:
+        elif current is None or current.settings != previous.settings:
             raise FullSyncRequiredError
         elif not previous.is_unchanged(current):
             changed = yield from self._fetch_changed_ids(previous, current, has_stock="free_qty" in available_fields)
@@ -116,19 +126,6 @@ class OdooConnector:
         )
         return _format_decimal(quantity)
 
-    def _load_taxes(self) -> Generator[ConnectorStep, FeedResponse | None, None]:
-        """Load the sales taxes, if the credentials may read them."""
-        response = yield from self._request(
-            "account.tax",
-            "search_read",
-            domain=[("type_tax_use", "=", "sale")],
-            fields=["amount", "amount_type", "price_include"],
-            order="id",
-            limit=PAGE_SIZE,
-            may_fail=True,
-        )
-        self._taxes = {record["id"]: record for record in response.json()} if response.status == HTTPStatus.OK else {}
-
     def _fetch_cursor(self, *, has_stock: bool) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
         """Return a sync cursor with the time of the latest product or stock change, or None if access is denied.
 
@@ -147,8 +144,16 @@ class OdooConnector:
                     *(checkpoints.parse_timestamp_s(record.get("write_date") or "") for record in response.json()),
                 ]
             )
+        last_option = yield from self._call(
+            _OPTION_MODEL,
+            "search_read",
+            domain=[],
+            fields=["write_date", "price_extra"],
+            order="write_date desc",
+            limit=1,
+        )
         count = yield from self._call("product.product", "search_count", domain=list(_FOR_SALE))
-        return checkpoints.build_cursor(newest_s, int(count), response)
+        return checkpoints.build_cursor(newest_s, int(count), response, (self._taxes, last_option))
 
     def _fetch_changed_ids(
         self, previous: SyncCursor, current: SyncCursor, *, has_stock: bool
@@ -191,6 +196,12 @@ class OdooConnector:
                 limit=PAGE_SIZE,
                 order="id",
             )
+            option_ids = sorted({option_id for record in products for option_id in _get_option_ids(record)})
+            if option_ids:
+                options = yield from self._fetch_all(
+                    _OPTION_MODEL, ["name", "attribute_id"], [("id", "in", option_ids)]
+                )
+                self._options = {record["id"]: record for record in options}
             yield ProductBatch(
                 {str(record["id"]): self._parse_product(record, default_currency) for record in products}
             )
@@ -253,25 +264,33 @@ class OdooConnector:
         currency = self._currency or _get_related_name(record, "currency_id") or default_currency
         values = {
             "title": title,
-            "text": html_to_text(_get_text(record, "description_sale")),
+            "text": truncate_utf8(_get_text(record, "description_sale"), MAX_TEXT_BYTES),
             "category": fields.parse_category_path(
                 _get_related_name(record, "categ_id").removeprefix(_ROOT_CATEGORY).replace(" / ", " > ")
             ),
-            "weight_g": round(float(record.get("weight") or 0) * 1_000),
+            "weight_g": fields.parse_weight_g(
+                f"{_format_decimal(record.get('weight') or 0)} {record.get('weight_uom_name') or 'kg'}"
+            ),
         }
         listing = {name: value for name, value in values.items() if value}
-        # Prices arrive as floats that Odoo has rounded to the currency's decimals.
-        listing |= {
-            "price_minor": parse_price(_format_decimal(record["lst_price"]), currency, decimal="."),
-            "currency": currency,
-        }
-        listing |= _parse_tax([self._taxes[tax_id] for tax_id in record.get("taxes_id") or () if tax_id in self._taxes])
-        unit = _get_related_name(record, "uom_id")
-        if unit:
+        if not self._taxes.keys() >= set(record.get("taxes_id") or ()):
+            raise ParseError("has a tax that the API key may not read")
+        tax = _parse_tax([self._taxes[tax_id] for tax_id in record.get("taxes_id") or ()])
+        price = Decimal(_format_decimal(record["lst_price"]))
+        listing |= tax | round_price(price, currency, tax.get("tax_included"), tax.get("tax_bp"))
+        options = (self._options[option_id] for option_id in _get_option_ids(record) if option_id in self._options)
+        attributes = fields.build_attributes(
+            (_get_related_name(option, "attribute_id"), option["name"]) for option in options
+        )
+        if attributes:
+            listing["variant_of"] = f"odoo-template-{record['product_tmpl_id'][0]}"
+        if unit := _get_related_name(record, "uom_id"):
             try:
-                listing["unit"] = fields.parse_unit_code(unit)
+                listing |= parse_size(_to_size(unit), ReadContext(currency))
             except ParseError:
-                listing["attributes"] = {"Unit": unit[:500]}
+                attributes["Sold by"] = truncate_utf8(unit, 500)
+        if attributes:
+            listing["attributes"] = attributes
         fields.apply_barcode(_get_text(record, "barcode"), listing)
         return listing
 
@@ -284,6 +303,15 @@ def _parse_tax(taxes: list[Json]) -> Json:
     rate = sum(Decimal(str(tax["amount"])) for tax in taxes) * 100
     is_percentage = all(tax["amount_type"] == "percent" for tax in taxes)
     return tax_fields | ({"tax_bp": int(rate)} if is_percentage and rate == int(rate) and 0 <= rate <= BP_SCALE else {})
+
+
+def _get_option_ids(record: Json) -> list[int]:
+    return list(record.get("product_template_attribute_value_ids") or ())
+
+
+def _to_size(unit: str) -> str:
+    """Rewrite the names of Odoo's standard units, such as "Pack of 6" and "gal (US)", as price lists write them."""
+    return re.sub(r"Pack of (\d+)", r"\1 pieces", re.sub(r"(.*) \(US\)", r"US \1", unit))
 
 
 def _get_text(record: Json, name: str) -> str:

@@ -143,16 +143,18 @@ def _has_same_source(before: models.FeedConfig, after: models.FeedConfig) -> boo
 
 
 def _build_feed_view(tx: Transaction, row: FeedRow) -> FeedView:
+    last_run = get_last_run(tx, row.name)
     return FeedView(
         **asdict(models.parse_feed_config(row.settings)),
         has_credentials=row.secret is not None,
         paused=row.paused,
         needs_confirmation=row.pending_confirmation is not None,
+        is_degraded=last_run is not None and last_run.invalid > 0,
         error_message=row.last_error,
         failures=row.failures,
         next_run_ms=row.next_run_ms,
         listing_count=tx.feeds.count_owned_records(row.name, LISTING),
-        last_run=get_last_run(tx, row.name),
+        last_run=last_run,
     )
 
 

@@ -16,6 +16,8 @@ class FeedView(FeedConfig, frozen=True, kw_only=True):
     has_credentials: bool
     paused: bool
     needs_confirmation: bool
+    is_degraded: bool
+    """Whether the last run could not read some of the products."""
     error_message: Message | None
     failures: int
     """Consecutive failed runs."""

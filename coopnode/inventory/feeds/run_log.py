@@ -49,6 +49,8 @@ class FeedRunResult(msgspec.Struct, frozen=True):
     new: int = 0
     changed: int = 0
     removed: int = 0
+    paused: int = 0
+    """Taken off sale until the source offers them again in a readable form."""
     invalid: int = 0
     skipped: int = 0
     is_incremental: bool = False

@@ -12,15 +12,23 @@ import json
 import logging
 import tempfile
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import asdict, replace
 from pathlib import Path
 
 from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.core.context import NodeContext
 from coopnode.inventory.feeds import credentials, file_source, models
 from coopnode.inventory.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
-from coopnode.inventory.feeds.download import FetchResult, FileStillChangingError, check_unchanged, fetch_source
+from coopnode.inventory.feeds.download import (
+    FetchResult,
+    FileStillChangingError,
+    check_unchanged,
+    fetch_source,
+    read_shop_records,
+)
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
 from coopnode.inventory.feeds.node_interface import FeedHost
@@ -32,6 +40,7 @@ from coopnode.inventory.feeds.sales_writeback import SalesWriteback, deduct_pend
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import reimport_protection
+from coopnode.inventory.importers.patches import EncodedRecord
 from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows
 from coopnode.storage import Transaction
@@ -232,6 +241,10 @@ class FeedScheduler:
             if fetched is None:  # unchanged, so any pending confirmation still applies
                 if row.pending_confirmation:
                     run = structs.replace(run, status=FeedRunStatus.NEEDS_CONFIRMATION, error_message=row.last_error)
+                elif (last := await self._host.read(lambda tx: get_last_run(tx, row.name))) and last.invalid:
+                    run = structs.replace(
+                        run, invalid=last.invalid, bad_rows=last.bad_rows, error_message=last.error_message
+                    )
                 return run, row
             async with self._apply_lock:
                 with import_pipeline.acquire_import_lock(context.data_dir):
@@ -258,25 +271,18 @@ class FeedScheduler:
         dry_run: bool,
     ) -> FeedPlan:
         """Import the fetched file into a staging area, then publish or discard the changes."""
-        context, report = self._host.context, fetched.report
+        context = self._host.context
         await self._clear_draft()
         try:
-            lookup_mapping = await asyncio.to_thread(import_pipeline.load_column_mappings, context.data_dir)
-            rows = await asyncio.to_thread(
-                import_pipeline.read_records,
-                fetched.file,
-                fetched.format_name,
-                currency,
-                report,
-                context.env.now_ms(),
-                lookup_mapping=lookup_mapping,
-            )
+            rows = await asyncio.to_thread(_read_records, context, fetched, currency)
             batches = import_pipeline.batch_records(rows)
             while batch := await asyncio.to_thread(next, batches, None):
                 await self._add_to_draft(AddImportRows(batch))
             check_unchanged(config, fetched)
-            export_format = await asyncio.to_thread(
-                import_pipeline.detect_lossy_format, fetched.file, fetched.format_name
+            export_format = (
+                ""
+                if fetched.shop_sync
+                else await asyncio.to_thread(import_pipeline.detect_lossy_format, fetched.file, fetched.format_name)
             )
             if export_format:
                 unchanged = await self._host.read(
@@ -289,9 +295,7 @@ class FeedScheduler:
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, accepted=accepted, dry_run=dry_run)
             )
             if plan.can_publish:
-                await self._host.run_action(
-                    lambda tx: (None, apply_feed_plan(tx, context, config, fetched, plan.removed))
-                )
+                await self._host.run_action(lambda tx: (None, apply_feed_plan(tx, context, config, fetched, plan)))
             else:
                 await self._clear_draft()
             return replace(plan, run=structs.replace(plan.run, foreign_records=foreign_count))
@@ -304,6 +308,15 @@ class FeedScheduler:
 
     async def _add_to_draft(self, request: AddImportRows) -> None:
         await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request)[0])
+
+
+def _read_records(context: NodeContext, fetched: FetchResult, currency: str) -> Iterator[EncodedRecord]:
+    if fetched.shop_sync is not None:
+        return read_shop_records(fetched.file)
+    lookup_mapping, now_ms = import_pipeline.load_column_mappings(context.data_dir), context.env.now_ms()
+    return import_pipeline.read_records(
+        fetched.file, fetched.format_name, currency, fetched.report, now_ms, lookup_mapping=lookup_mapping
+    )
 
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Generator, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from decimal import Decimal, InvalidOperation
 from html import unescape
 from http import HTTPStatus
@@ -34,7 +34,7 @@ from coopnode.inventory.feeds.connector_protocol import (
 from coopnode.inventory.feeds.credentials import build_auth_headers
 from coopnode.inventory.feeds.models import FeedConfig
 from coopnode.inventory.importers.formats.woocommerce import WooCommerceRowParser
-from coopnode.inventory.importers.reader import ImportedListing, RowResult
+from coopnode.inventory.importers.reader import RowResult
 from coopnode.inventory.importers.tables import TableRow
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.orders.totals import BP_SCALE
@@ -68,19 +68,20 @@ class WooCommerceConnector:
                     del self._auth_methods[1:]
         self._currency = feed.currency
 
-    def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
+    def fetch_listings(self, _default_currency: str, cursor: str = "") -> ConnectorSteps:
         """Read all published products and variations, or those changed since `cursor`.
 
         Prices are in the shop's currency.
         """
-        current = yield from self._fetch_cursor()
+        settings = yield from self._fetch_settings()
+        current = yield from self._fetch_cursor(settings)
         previous = checkpoints.parse_cursor(cursor)
         if previous is None:
-            yield from self._fetch_all_products(default_currency)
-        elif current is None:
+            yield from self._fetch_all_products(settings)
+        elif current is None or current.settings != previous.settings:
             raise FullSyncRequiredError
         elif not previous.is_unchanged(current):
-            yield from self._fetch_changes(default_currency, previous, current)
+            yield from self._fetch_changes(settings, previous, current)
         return "" if current is None else current.to_text()
 
     def adjust_stock(self, remote_id: str, _location: str, change: int, idempotency_key: str) -> ConnectorSteps:
@@ -113,7 +114,9 @@ class WooCommerceConnector:
 
     # Reading
 
-    def _fetch_cursor(self) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
+    def _fetch_cursor(
+        self, settings: _PriceSettings
+    ) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
         """Return a sync cursor with the time of the shop's latest change, or None if it cannot be determined.
 
         Orders are checked too, because they reduce stock without updating the product's date (WooCommerce issue 40060).
@@ -142,11 +145,11 @@ class WooCommerceConnector:
             if first_response is None:
                 first_response, count = response, _get_total(response)
         assert first_response is not None
-        return checkpoints.build_cursor(newest_s, count, first_response)
+        return checkpoints.build_cursor(newest_s, count, first_response, settings)
 
-    def _fetch_all_products(self, default_currency: str) -> _Steps:
+    def _fetch_all_products(self, settings: _PriceSettings) -> _Steps:
         """Read all published products."""
-        parser = yield from self._build_parser(default_currency)
+        parser = yield from self._build_parser(settings)
         previous_total = -1
         page = 1
         while True:
@@ -166,7 +169,7 @@ class WooCommerceConnector:
                 return
             page += 1
 
-    def _fetch_changes(self, default_currency: str, previous: SyncCursor, current: SyncCursor) -> _Steps:
+    def _fetch_changes(self, settings: _PriceSettings, previous: SyncCursor, current: SyncCursor) -> _Steps:
         """Read the products changed since `previous`, published or not."""
         changed_query: Json = {
             "modified_after": checkpoints.format_timestamp(previous.from_s),
@@ -186,29 +189,25 @@ class WooCommerceConnector:
             product_ids = ",".join(map(str, remaining_ids[start : start + PAGE_SIZE]))
             changed += yield from self._fetch_all("products", include=product_ids)
         if changed:
-            parser = yield from self._build_parser(default_currency)
+            parser = yield from self._build_parser(settings)
             yield ProductBatch((yield from self._parse_products(parser, changed)))
 
-    def _build_parser(self, default_currency: str) -> Generator[ConnectorStep, FeedResponse | None, _ProductParser]:
-        """Build a product parser with the shop's currency, weight unit, categories and taxes."""
-        currency = (
-            self._currency or (yield from self._fetch_setting("data/currencies/current", "code")) or default_currency
-        )
-        weight_unit = (yield from self._fetch_setting("settings/products/woocommerce_weight_unit", "value")) or "kg"
+    def _build_parser(self, settings: _PriceSettings) -> Generator[ConnectorStep, FeedResponse | None, _ProductParser]:
+        """Build a product parser with the shop's weight unit and categories."""
+        weight_unit = (yield from self._fetch_setting("settings/products/woocommerce_weight_unit")) or "kg"
         paths = _build_category_paths((yield from self._fetch_all("products/categories", orderby="id")))
-        taxes = yield from self._fetch_taxes()
-        return _ProductParser(
-            WooCommerceRowParser((*_COLUMNS, f"weight ({weight_unit})"), currency), weight_unit, paths, taxes
-        )
+        row_parser = WooCommerceRowParser((*_COLUMNS, f"weight ({weight_unit})"), settings.currency)
+        return _ProductParser(row_parser, weight_unit, paths, settings)
 
-    def _fetch_taxes(self) -> Generator[ConnectorStep, FeedResponse | None, _TaxSettings]:
-        """Fetch the tax rates at the shop's location and whether prices include tax (by default they do not)."""
-        if (yield from self._fetch_setting("settings/general/woocommerce_calc_taxes", "value")) != "yes":
-            return _TaxSettings()
-        included = yield from self._fetch_setting("settings/tax/woocommerce_prices_include_tax", "value")
-        region = yield from self._fetch_setting("settings/general/woocommerce_default_country", "value")
-        rates = yield from self._fetch_all("taxes", may_fail=True)
-        return _TaxSettings(prices_exclude_tax=included == "no", rates=_select_rates(rates, region))
+    def _fetch_settings(self) -> Generator[ConnectorStep, FeedResponse | None, _PriceSettings]:
+        """Fetch the currency, the tax rates at the shop's location and whether prices include tax."""
+        currency = self._currency or (yield from self._fetch_setting("data/currencies/current", "code"))
+        if (yield from self._fetch_setting("settings/general/woocommerce_calc_taxes")) != "yes":
+            return _PriceSettings(currency)
+        included = yield from self._fetch_setting("settings/tax/woocommerce_prices_include_tax")
+        region = yield from self._fetch_setting("settings/general/woocommerce_default_country")
+        rates = _select_rates((yield from self._fetch_all("taxes")), region)
+        return _PriceSettings(currency, has_taxes=True, prices_exclude_tax=included == "no", rates=rates)
 
     def _parse_products(
         self, parser: _ProductParser, products: list[Json]
@@ -249,13 +248,16 @@ class WooCommerceConnector:
             raise_for_status(response)
         return response
 
-    def _fetch_setting(self, path: str, name: str) -> Generator[ConnectorStep, FeedResponse | None, str]:
-        """Return a shop setting, or "" if the API key may not read it."""
+    def _fetch_setting(self, path: str, name: str = "value") -> Generator[ConnectorStep, FeedResponse | None, str]:
+        """Return a shop setting. Raises FeedSourceError if it may not be read, since prices depend on it."""
         response = yield from self._request(path, may_fail=True)
-        if response.status != HTTPStatus.OK:
-            return ""
-        data = response.json()
-        return str(data.get(name) or "") if isinstance(data, dict) else ""
+        if response.status == HTTPStatus.FORBIDDEN:
+            raise FeedSourceError(
+                "The API key may not read the shop's currency and tax settings. Create a key for a user with the role "
+                "Shop manager or Administrator."
+            )
+        raise_for_status(response)
+        return str(response.json().get(name) or "")
 
     def _update_product(self, path: str, data: Json) -> Generator[ConnectorStep, FeedResponse | None, Decimal]:
         """Update a product and return its new stock quantity."""
@@ -305,30 +307,33 @@ class _ProductParser:
     """The shop-wide weight unit."""
     category_paths: dict[int, str]
     """Category ID -> path."""
-    taxes: _TaxSettings
+    settings: _PriceSettings
 
     def parse_product(self, item: Json) -> RowResult:
         """Parse a product or variation."""
-        result = self.row_parser.parse_row(_to_export_row(item, self.weight_unit, self.category_paths))
-        if not isinstance(result, ImportedListing) or "price_minor" not in result.listing:
-            return result
-        return replace(result, listing=result.listing | self.taxes.get_tax_fields(item))
+        row = _to_export_row(item, self.weight_unit, self.category_paths)
+        return self.row_parser.parse_row(row, self.settings.get_tax_cells(item))
 
 
 @dataclass(frozen=True, slots=True)
-class _TaxSettings:
-    """A shop's tax configuration."""
+class _PriceSettings:
+    """The settings of a shop that say what its prices mean."""
 
+    currency: str
+    has_taxes: bool = False
     prices_exclude_tax: bool = False
     rates: dict[str, int] = field(default_factory=dict)
     """Tax class -> rate in basis points, for classes with exactly one rate."""
 
-    def get_tax_fields(self, item: Json) -> Json:
-        """Return the tax fields of a product or variation."""
-        if item.get("tax_status", "taxable") != "taxable":
+    def get_tax_cells(self, item: Json) -> dict[str, str]:
+        """Return the tax of a product or variation, as cells named by field."""
+        if not self.has_taxes:
             return {}
+        if item.get("tax_status", "taxable") != "taxable":
+            return {"tax_percent": "0"}
         rate = self.rates.get(item.get("tax_class") or "standard")
-        return ({} if rate is None else {"tax_bp": rate}) | ({"tax_included": False} if self.prices_exclude_tax else {})
+        cells = {} if rate is None else {"tax_percent": f"{Decimal(rate) / 100:f}"}
+        return cells | ({"tax_included": "no"} if self.prices_exclude_tax else {})
 
 
 def _select_rates(rates: list[Json], region: str) -> dict[str, int]:
@@ -375,12 +380,12 @@ def _to_export_row(product: Json, weight_unit: str, paths: dict[int, str]) -> Ta
         "sku": product.get("sku"),
         "gtin, upc, ean, or isbn": product.get("global_unique_id"),
         "name": unescape(product.get("name") or ""),
-        "published": "1" if product.get("status", "publish") == "publish" else "0",
+        "published": "1" if product.get("status", "publish") == "publish" and not product.get("post_password") else "0",
         "visibility in catalog": product.get("catalog_visibility"),
         "short description": product.get("short_description"),
         "description": product.get("description"),
-        "date sale price starts": product.get("date_on_sale_from"),
-        "date sale price ends": product.get("date_on_sale_to"),
+        "date sale price starts": _get_time(product, "date_on_sale_from"),
+        "date sale price ends": _get_time(product, "date_on_sale_to"),
         "in stock?": "0" if product.get("stock_status") == "outofstock" else "1",
         "stock": "parent" if manage_stock == "parent" else product.get("stock_quantity") if manage_stock else None,
         "backorders allowed?": _BACKORDERS.get(product.get("backorders") or "no"),
@@ -401,6 +406,11 @@ def _to_export_row(product: Json, weight_unit: str, paths: dict[int, str]) -> Ta
         cells[f"attribute {number} value(s)"] = ", ".join(map(_escape_name, values))
     text = {column: str(value).strip() for column, value in cells.items() if value not in (None, "")}
     return TableRow(product["id"], product["id"], text)
+
+
+def _get_time(product: Json, name: str) -> str:
+    """Return a time with its offset, because the shop's time zone need not be the seller's."""
+    return f"{product[f'{name}_gmt']}+00:00" if product.get(f"{name}_gmt") else ""
 
 
 def _escape_name(name: str) -> str:

@@ -76,11 +76,11 @@ class RowPriceParser:
             price, sale = min(price, sale), None
         tax = {"tax_included": listing.get("tax_included"), "tax_bp": listing.get("tax_bp")}
         if price is not None:
-            listing |= _round_price(price, currency, **tax)
+            listing |= round_price(price, currency, **tax)
             self._add_tiers(row, listing, currency)
         if sale is None:
             return () if self._has_sales else None
-        pricing = _round_price(sale, currency, **tax)
+        pricing = round_price(sale, currency, **tax)
         base_quantity = pricing.get("base_quantity", 1 if self._is_export else None)
         return (
             DatedPrice(
@@ -144,7 +144,7 @@ def _parse_discount(text: str) -> Decimal:
     return parse_number(text.replace("%", "") or "0", decimal=".,")
 
 
-def _round_price(amount: Decimal, currency: str, tax_included: bool | None, tax_bp: int | str | None) -> dict[str, Any]:
+def round_price(amount: Decimal, currency: str, tax_included: bool | None, tax_bp: int | str | None) -> dict[str, Any]:
     """Return the price fields for an amount that a shop stores with more decimals than it displays.
 
     It is kept exact if it is the net of a gross price, or if rounding would change it noticeably, as with 0.0129.

@@ -6,7 +6,7 @@ buffered if they precede it in the file.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from coopnode.common.i18n import Message
@@ -34,7 +34,6 @@ _API_COLUMNS = (
     *("short description", "regular price", "sale price", "date sale price starts", "date sale price ends"),
     *("in stock?", "stock", "backorders allowed?", "categories", "tags", "brands", "images", "parent"),
 )
-_FIRST_OF_LIST = {r"((?:\\,|[^,])*),.*": r"\1"}
 
 
 @dataclass(frozen=True)
@@ -56,9 +55,11 @@ class WooCommerceRowParser:
         self._parser = ApiRowParser(FORMAT, tuple(dict.fromkeys((*_API_COLUMNS, *columns, *values))), currency)
         self._parents: dict[str, TableRow] = {}
 
-    def parse_row(self, row: TableRow) -> RowResult:
-        """Return the row's listing, or why it has none."""
-        return self._parser.parse(_prepare_row(self._parser.name_cells(row), self._parents))
+    def parse_row(self, row: TableRow, tax_cells: Mapping[str, str]) -> RowResult:
+        """Return the row's listing, or why it has none. `tax_cells` are named by field; an export lacks them."""
+        named = self._parser.name_cells(row)
+        named.cells.update(tax_cells)
+        return self._parser.parse(_prepare_row(named, self._parents))
 
 
 def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
@@ -83,8 +84,10 @@ def _prepare_row(row: TableRow, parents: dict[str, TableRow]) -> PreparedRow:
     if "text" in cells:
         cells["text"] = cells["text"].replace("\\\\n", "\0").replace("\\n", "\n").replace("\0", "\\n")
     for name, cell in cells.items():
-        if name.startswith("option_value") or name == "brand":
+        if name.startswith("option_value"):
             cells[name] = ", ".join(value.strip() for value in split_list(cell, ","))
+        elif name in ("brand", "category"):  # a listing has only one
+            cells[name] = next(iter(split_list(cell, ",")), "").strip()
     if "variable" in types:
         # The export refers to a parent without a SKU by its ID.
         parents[cells["sku"]] = parents[f"id:{row.get('id')}"] = row
@@ -157,8 +160,6 @@ FORMAT = _LocalizedFormat(
         "published": {"0|-1": "no"},
         "available": {"backorder": "yes", "0": "no"},
         "backorder": {"notify|1": "yes"},
-        "category": _FIRST_OF_LIST,
-        "brand": _FIRST_OF_LIST,
     },
     rules=RowRules(withdrawals=(("published", "no", NOT_PUBLISHED), ("visibility", "hidden", HIDDEN)), decimal=".,"),
     prepare=_prepare_rows,

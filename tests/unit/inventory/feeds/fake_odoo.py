@@ -1,4 +1,4 @@
-"""A fake Odoo server that implements the JSON-2 API."""
+"""A fake Odoo server that implements the JSON-2 API, with records in the form that Odoo 19.0 returns."""
 
 from __future__ import annotations
 
@@ -32,8 +32,12 @@ def make_product(number: int, **overrides: Any) -> Json:
         "lst_price": 10.1,
         "currency_id": [1, "EUR"],
         "description_sale": False,
-        "categ_id": [4, "All / Food / Flour"],
+        "categ_id": [4, "Food / Flour"],
         "weight": 0.5,
+        "weight_uom_name": "kg",
+        "product_tmpl_id": [number, f"[O{number}] Thing {number}"],
+        "product_template_attribute_value_ids": [],
+        "taxes_id": [],
         "uom_id": [1, "Units"],
         "is_storable": True,
         "free_qty": 5.0,
@@ -65,6 +69,7 @@ class FakeOdoo:
     has_stock: bool = True
     moves: list[Json] = field(default_factory=list)
     taxes: list[Json] = field(default_factory=list)
+    options: list[Json] = field(default_factory=list)
     database: str | None = None
     calls: int = 0
     responses_to_drop: int = 0
@@ -82,6 +87,7 @@ class FakeOdoo:
         table = {
             "product.product": self.products,
             "account.tax": self.taxes,
+            "product.template.attribute.value": self.options,
             "stock.quant": self.quants,
             "stock.move": self.moves,
         }[model]

@@ -1,12 +1,17 @@
-"""A fake WooCommerce REST API with authentication, pagination and variations."""
+"""A fake WooCommerce REST API with authentication, pagination and variations.
+
+Its records are what WooCommerce 11.0.1 returned for sample products, without links and HTML.
+"""
 
 from __future__ import annotations
 
 import hmac
+import json
 from base64 import b64encode
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
@@ -14,39 +19,44 @@ from aiohttp import web
 
 KEYS = "ck_key:cs_secret"
 Json = dict[str, Any]
+_RECORDED = Path(__file__).with_name("woocommerce_11_responses.json").read_text("utf-8")
+
+
+def load_recorded_shop() -> FakeWooCommerce:
+    """Return the recorded shop: in Germany, with net prices in euros and tax rates of 19 % and 7 %."""
+    recorded = json.loads(_RECORDED)
+    rate = {"country": "DE", "state": "", "postcodes": [], "cities": []}
+    return FakeWooCommerce(
+        recorded["products"],
+        {int(parent): variations for parent, variations in recorded["variations"].items()},
+        [{"id": 16, "name": "Food &amp; Drink", "parent": 0}, {"id": 17, "name": "Flour, meal", "parent": 16}],
+        settings={"woocommerce_calc_taxes": "yes", "woocommerce_default_country": "DE:DE-BE"},
+        taxes=[
+            rate | {"id": 1, "rate": "19.0000", "class": "standard"},
+            rate | {"id": 2, "rate": "7.0000", "class": "reduced-rate"},
+        ],
+        now=datetime(2026, 12, 27, tzinfo=UTC),
+    )
+
+
+_PLAIN_PRODUCT = json.dumps(next(item for item in json.loads(_RECORDED)["products"] if item["sku"] == "NOPRICE"))
 
 
 def make_product(number: int, **fields: Any) -> Json:
     """Build a product with default fields, as returned by `GET /products`."""
-    return {
+    defaults = {
         "id": number,
         "name": f"Product {number}",
-        "type": "simple",
-        "status": "publish",
-        "catalog_visibility": "visible",
-        "description": "",
-        "short_description": "",
         "sku": f"W{number}",
         "price": "10.00",
         "regular_price": "10.00",
-        "sale_price": "",
-        "date_on_sale_from": None,
-        "date_on_sale_to": None,
         "manage_stock": True,
         "stock_quantity": 5,
-        "stock_status": "instock",
-        "backorders": "no",
-        "weight": "",
         "categories": [],
-        "tags": [],
-        "images": [],
-        "attributes": [],
-        "global_unique_id": "",
-        "brands": [],
         "date_created_gmt": "2026-01-01T00:00:00",
         "date_modified_gmt": "2026-01-01T00:00:00",
-        "meta_data": [],
-    } | fields
+    }
+    return dict(json.loads(_PLAIN_PRODUCT)) | defaults | fields
 
 
 @dataclass
@@ -138,7 +148,7 @@ class FakeWooCommerce:
         if path in ("products", "orders", "variations"):
             return self._list_records(request, path)
         if len(segments) == 3:
-            return self._paginate(request, self.variations[int(segments[1])])
+            return self._paginate(request, self._list_variations(int(segments[1])))
         records = self.products if len(segments) == 2 else self.variations[int(segments[1])]
         record = next((record for record in records if record["id"] == int(segments[-1])), None)
         if record is None:
@@ -149,6 +159,11 @@ class FakeWooCommerce:
                 self.responses_to_drop -= 1
                 return web.Response(status=502)
         return web.json_response(record)
+
+    def _list_variations(self, parent_id: int) -> list[Json]:
+        """Return a product's variations. Those without a SKU report their parent's."""
+        parent = next(record for record in self.products if record["id"] == parent_id)
+        return [record | {"sku": record["sku"] or parent["sku"]} for record in self.variations[parent_id]]
 
     def _is_signed(self, request: web.Request) -> bool:
         """Verify the signature like `WC_REST_Authentication::check_oauth_signature`."""

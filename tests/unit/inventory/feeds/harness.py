@@ -22,6 +22,9 @@ from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, decode_record
+from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.sales_writeback import FeedSaleRow, FeedSaleStatus
 from tests.support.members import FakeClock, InMemoryCoop
@@ -110,6 +113,15 @@ class FeedHarness:
         """Return the quantity of each SKU as shown to the seller."""
         listings = self.context.database.read(rpc(ListInventory), self.context)[0]["listings"]
         return {item["sku"]: item["quantity"] for item in listings}
+
+    def published_listings(self) -> dict[str, Any]:
+        """Return the listings that are on sale, sorted by SKU."""
+        stream = StreamId(self.context.member_id, STREAM_PUBLIC)
+        rows = self.context.database.read(lambda tx: sorted(tx.catalogs.iter_records(stream, LISTING)))
+        return {key.decode(): decode_record(LISTING, key, value) for key, value in rows}
+
+    def is_degraded(self, name: str) -> bool:
+        return self.context.database.read(get_feed_log, self.context, GetFeedLog(name)).is_degraded
 
     def taxes(self) -> dict[str, tuple[int | None, bool | None]]:
         """Return the tax rate in basis points and the tax-included flag of each SKU, where set."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.inventory.feeds import odoo
 from coopnode.inventory.rpc_schemas import GetInventoryItem
 from tests.support.rpc import rpc
-from tests.unit.inventory.feeds.fake_odoo import KEY, FakeOdoo, make_product, make_quant
+from tests.unit.inventory.feeds.fake_odoo import INITIAL_DATE, KEY, FakeOdoo, make_product, make_quant
 from tests.unit.inventory.feeds.harness import FeedHarness, serve_http
 
 
@@ -39,7 +39,7 @@ async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None
         "gtin": "4006381333931",
     }
     last = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O6")[0]["listing"]
-    assert last["attributes"] == {"Unit": "Pallet of 12"}
+    assert last["attributes"] == {"Sold by": "Pallet of 12"}
 
 
 async def test_products_are_untracked_without_inventory_app(member: FeedHarness) -> None:
@@ -55,7 +55,7 @@ async def test_products_are_paginated(member: FeedHarness) -> None:
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="erp", kind="odoo", secret=KEY)
         assert (await member.run_feed("erp")).new == 2 * odoo.PAGE_SIZE + 1
-    assert shop.calls == 8  # Fields, three dates, the count and three pages.
+    assert shop.calls == 10  # Fields, taxes, four dates, the count and three pages.
 
 
 async def test_sale_is_written_back_to_stock(member: FeedHarness) -> None:
@@ -104,6 +104,7 @@ async def test_taxes_are_imported(member: FeedHarness) -> None:
     def make_tax(number: int, **overrides: object) -> dict[str, object]:
         defaults = {
             "id": number,
+            "active": True,
             "type_tax_use": "sale",
             "amount": 19.0,
             "amount_type": "percent",
@@ -124,3 +125,36 @@ async def test_taxes_are_imported(member: FeedHarness) -> None:
         member.add_feed(url, name="erp", kind="odoo", secret=KEY)
         await member.run_feed("erp")
     assert member.taxes() == {"O1": (1_900, False), "O2": (700, None), "O3": (None, False), "O4": (None, None)}
+
+
+async def test_units_weights_and_prices_keep_their_meaning(member: FeedHarness) -> None:
+    shop = FakeOdoo(
+        [
+            make_product(1, uom_id=[2, "Pack of 6"], weight=2.0, weight_uom_name="lb", description_sale="<b> or <i>"),
+            make_product(2, lst_price=0.035),
+            make_product(3, uom_id=[14, "gal (US)"]),
+            make_product(4, taxes_id=[77]),
+        ]
+    )
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="erp", kind="odoo", secret=KEY)
+        run = await member.run_feed("erp")
+    assert list(map(str, run.bad_rows)) == ["product 4: has a tax that the API key may not read"]
+    eggs, screw, paint = member.published_listings().values()
+    assert (eggs["pack_milli"], eggs["weight_g"], eggs["text"]) == (6_000, 907, "<b> or <i>")
+    assert (screw["price_minor"], screw["base_quantity"], paint["unit"]) == (35, 10, "GLL")
+
+
+async def test_extra_price_of_an_option_is_picked_up(member: FeedHarness) -> None:
+    option = {"id": 2, "name": "M", "attribute_id": [1, "Size"], "price_extra": 2.0, "write_date": INITIAL_DATE}
+    shirt = make_product(8, lst_price=12.0, product_tmpl_id=[7, "T-shirt"], product_template_attribute_value_ids=[2])
+    shop = FakeOdoo([shirt, make_product(9, write_date="2026-01-01 12:00:00")], options=[option])
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="erp", kind="odoo", secret=KEY)
+        await member.run_scheduled("erp")
+        option.update(price_extra=3.0, write_date="2026-01-02 00:00:00")
+        shirt["lst_price"] = 13.0  # Odoo leaves the product's date unchanged
+        await member.run_scheduled("erp")
+    listing = member.published_listings()["O8"]
+    assert (listing["price_minor"], listing["attributes"]) == (1_300, {"Size": "M"})
+    assert listing["variant_of"] == "odoo-template-7"

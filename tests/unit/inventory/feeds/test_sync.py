@@ -143,12 +143,12 @@ async def test_confirmation_covers_only_the_reported_changes(member: FeedHarness
     assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
 
 
-async def test_nothing_is_removed_after_invalid_rows(member: FeedHarness) -> None:
+async def test_missing_products_are_paused_after_invalid_rows(member: FeedHarness) -> None:
     member.add_feed(member.write_csv(*make_rows(10)))
     await member.run_feed()
     member.write_csv(*make_rows(8), "a008,,1.00,1")
     run = await member.run_feed()
-    assert (run.status, run.invalid, run.removed) == (FeedRunStatus.UNCHANGED, 1, 0)
+    assert (run.invalid, run.removed, run.paused, member.is_degraded("till")) == (1, 0, 2, True)
     assert "row 10: " in str(run.bad_rows[0])
     assert "Correct them in the source" in str(run.error_message)
     assert len(member.stock()) == 10

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 from contextlib import suppress
+from datetime import UTC, datetime
 from http import HTTPStatus
 from pathlib import Path
 
@@ -18,7 +19,7 @@ from coopnode.inventory.feeds.woocommerce import WooCommerceConnector
 from coopnode.inventory.importers.reader import ImportedListing, read_listings
 from coopnode.node.rpc_schemas import GetStatus
 from tests.support.rpc import rpc
-from tests.unit.inventory.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
+from tests.unit.inventory.feeds.fake_woocommerce import KEYS, FakeWooCommerce, load_recorded_shop, make_product
 from tests.unit.inventory.feeds.harness import FeedHarness, serve_http
 
 HOODIE = make_product(
@@ -120,7 +121,6 @@ async def test_product_missed_between_pages_is_not_removed(
 
 
 async def test_wrong_keys_are_reported_and_product_scope_suffices(member: FeedHarness, shop: FakeWooCommerce) -> None:
-    shop.exposes_settings = False
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck:wrong")
         assert "Enter them again" in str((await member.run_feed("wrong")).error_message)
@@ -225,7 +225,7 @@ async def test_incremental_run_reads_only_changes(member: FeedHarness, shop: Fak
         shop.requests.clear()
         idle = await member.run_scheduled("shop")
         assert (idle.is_incremental, idle.read, idle.status) == (True, 0, FeedRunStatus.UNCHANGED)
-        assert shop.requests == ["GET products", "GET orders", "GET variations"]
+        assert shop.requests[2:] == ["GET products", "GET orders", "GET variations"]  # after two settings
         shop.update_product(shop.products[20], regular_price="11.00")
         shop.update_product(shop.variations[1][0], stock_quantity=9)
         shop.place_order(shop.products[30], 2)
@@ -357,7 +357,7 @@ async def test_taxes_are_imported(member: FeedHarness) -> None:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_feed("shop")
         taxes = member.taxes()
-        assert taxes == {"W1": (1_900, False), "W2": (700, False), "W3": (None, None), "W4": (0, False)}
+        assert taxes == {"W1": (1_900, False), "W2": (700, False), "W3": (0, None), "W4": (0, False)}
         shop.settings["woocommerce_prices_include_tax"] = "yes"
         await member.run_feed("shop")
     assert member.taxes()["W1"] == (1_900, None)
@@ -412,3 +412,71 @@ async def test_query_keys_do_not_follow_cross_origin_redirect(member: FeedHarnes
             await member.run_feed("shop")
     assert paths
     assert not [path for path in paths if "consumer" in path or "cs_secret" in path]
+
+
+async def test_responses_of_a_real_shop(member: FeedHarness) -> None:
+    member.clock.now_us = int(datetime(2026, 12, 27, tzinfo=UTC).timestamp()) * 1_000_000
+    async with serve_http(load_recorded_shop().handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
+        assert (await member.run_feed("shop")).bad_rows == []
+    listings = member.published_listings()
+    prices = {sku: (item.get("price_minor"), item["tax_bp"]) for sku, item in listings.items()}
+    assert prices == {
+        "RYE": (240, 700),  # 2.243 plus tax
+        "woo-12": (1_000, 700),  # three variations that all report the SKU of their parent
+        "woo-13": (1_100, 700),
+        "woo-14": (1_200, 700),
+        "MUG-R": (800, 700),
+        "MUG-G": (None, 1_900),
+        "THREAD": (300, 1_900),  # an attribute with 50 options
+        "SOAP": (400, 1_900),  # a running sale
+        "LATER": (600, 1_900),  # a sale in February
+        "NOPRICE": (None, 1_900),
+        "UNTAXED": (2_000, 0),
+        "BACK": (2_000, 1_900),
+    }
+    assert listings["RYE"]["category"] == ["Food & Drink", "Flour, meal"]
+
+
+async def test_unreadable_product_is_paused_until_it_is_corrected(member: FeedHarness) -> None:
+    shop = load_recorded_shop()
+    flour = shop.products[0]
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
+        await member.run_scheduled("shop")
+        shop.update_product(flour, regular_price="-5")
+        assert (await member.run_scheduled("shop")).paused == 1
+        await member.run_scheduled("shop")
+        assert member.is_degraded("shop")
+        assert "RYE" not in member.published_listings()
+        shop.update_product(flour, regular_price="16.8067", tax_class="", stock_quantity=0)
+        await member.run_scheduled("shop")
+    assert not member.is_degraded("shop")
+    assert (member.published_listings()["RYE"]["price_minor"], member.stock()["RYE"]) == (2_000, "0")
+
+
+async def test_password_takes_a_product_off_sale_even_if_missing_ones_are_kept(member: FeedHarness) -> None:
+    shop = load_recorded_shop()
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS, missing_policy="keep")
+        await member.run_scheduled("shop")
+        shop.update_product(shop.products[1], post_password="members")
+        assert (await member.run_scheduled("shop")).paused == 3
+    assert "woo-12" not in member.published_listings()
+
+
+async def test_changed_tax_rate_applies_at_the_next_run(member: FeedHarness) -> None:
+    shop = load_recorded_shop()
+    async with serve_http(shop.handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
+        await member.run_scheduled("shop")
+        shop.taxes[0]["rate"] = "20.0000"
+        await member.run_scheduled("shop")
+    assert member.taxes()["BACK"] == (2_000, False)
+
+
+async def test_prices_are_not_published_without_the_shop_settings(member: FeedHarness) -> None:
+    async with serve_http(FakeWooCommerce([make_product(1)], exposes_settings=False).handle) as url:
+        member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
+        assert "may not read the shop's currency" in str((await member.run_feed("shop")).error_message)
+    assert member.published_listings() == {}
