@@ -144,7 +144,7 @@ def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
         output.print_json(item)
         return
     from coopnode.common.money import format_tax_rate
-    from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
+    from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 
     listing = item.listing
     basis = "included" if listing.get("tax_included", True) else "added"
@@ -156,7 +156,7 @@ def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
             "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}" if "tax_bp" in listing else None,
             **{
                 name.replace("_", " ").capitalize(): field.format_listing(listing) or None
-                for name, field in PRICING_FIELDS.items()
+                for name, field in DETAIL_FIELDS.items()
             },
             "Stock": output.format_stock(item.quantity, is_available=item.available),
             "Brand": listing.get("brand"),
@@ -189,7 +189,7 @@ def parse_quantity_option(text: str) -> int:
 def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
     """Build a listing from the options of `stock add`, using the importers' parsers."""
     from coopnode.common import money
-    from coopnode.inventory.importers import fields, pricing_fields
+    from coopnode.inventory.importers import detail_fields, fields
 
     listing: dict[str, Any] = {} if title else _fetch_product_data(state, options["gtin"])
     title = title or listing.get("title", "")
@@ -199,7 +199,7 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
         if options["price"] is not None:
             currency = options["currency"] or _get_default_currency(state)
             listing.update(price_minor=money.parse_price(options["price"], currency), currency=currency)
-        listing |= pricing_fields.parse_pricing_fields(options, listing.get("currency", ""))
+        listing |= detail_fields.parse_detail_fields(options, listing.get("currency", ""))
         if options["tax"] is not None:
             listing["tax_bp"] = fields.parse_tax_bp(options["tax"])
         if options["gtin"] is not None:

@@ -16,10 +16,10 @@ from coopnode.common.money import format_amount, format_milli, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.cell_escaping import join_list
+from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 from coopnode.inventory.importers.fields import format_unit_code
 from coopnode.inventory.importers.html_to_text import html_to_text, strip_title_markup
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
-from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
 
 ROWS_PER_CHUNK = 500
 BOM = "\ufeff"
@@ -110,7 +110,7 @@ _COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
     ),
     "tax_percent": lambda listing: format_tax_rate(listing["tax_bp"]) if "tax_bp" in listing else "",
     "tax_included": lambda listing: _format_bool(listing.get("tax_included")),
-    **{name: field.format_listing for name, field in PRICING_FIELDS.items()},
+    **{name: field.format_listing for name, field in DETAIL_FIELDS.items()},
     "min_quantity": _text_formatter("min_quantity"),
     "language": _text_formatter("language"),
     "url": _text_formatter("url"),

@@ -23,9 +23,9 @@ from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.cell_escaping import split_list, split_name_value
 from coopnode.inventory.importers.column_names import PriceColumn, describe_price_column
+from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 from coopnode.inventory.importers.html_to_text import html_to_text, truncate_utf8
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ReadContext, RowResult
-from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
 from coopnode.inventory.importers.row_prices import RowPriceParser
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow
@@ -47,11 +47,12 @@ _LISTING_FIELDS = {
     "weight": "weight_g",
     "attribute": "attributes",
     "option_value": "attributes",
-    **{name: field.key for name, field in PRICING_FIELDS.items()},
+    **{name: field.key for name, field in DETAIL_FIELDS.items()},
 }
 _DESCRIPTIVE_FIELDS = frozenset({
     "text", "brand", "gtin", "mpn", "category", "tags", "language", "url", "image_urls", "images", "variant_of",
-    "attributes", "weight_g",
+    "attributes", "weight_g", "manufacturer", "responsible_person", "safety_information", "ingredients", "allergens",
+    "allergen_traces",
 })  # fmt: skip
 _PRICE_TERMS = frozenset({
     "price_tiers", "base_quantity", "unit", "pack_milli", "min_quantity", "quantity_step", "deposit_minor",

@@ -13,9 +13,9 @@ from coopnode.common.money import currency_exponent, parse_number, parse_price, 
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.column_names import PriceColumn
+from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 from coopnode.inventory.importers.models import DatedPrice, ReadContext
 from coopnode.inventory.importers.price_tiers import build_pricing
-from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
 from coopnode.inventory.importers.sizes import is_us_seller
 from coopnode.inventory.importers.tables import TableRow
 
@@ -42,15 +42,18 @@ class RowPriceParser:
         self._currency = column.currency or context.currency
         self._parse_date = partial(fields.parse_date, month_first=True if is_us_seller(context) else None)
         self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(partial(parse_price, decimal=decimal))
-        self._terms = [(name, field) for name, field in PRICING_FIELDS.items() if name in names]
+        self._terms = [(name, field) for name, field in DETAIL_FIELDS.items() if name in names]
         self._has_sales = any(name in names for name in _SALE_FIELDS)
 
     def add_prices(self, row: TableRow, listing: dict[str, Any]) -> tuple[DatedPrice, ...] | None:
         """Add the price and its terms to `listing` and return the dated prices. Raises ParseError."""
         currency = self._parse_currency(row)
         for name, field in self._terms:
-            if row.get(name):
-                listing[field.key] = self._parse_cell(row, name, field.parse, currency, self._decimal)
+            if (
+                row.get(name)
+                and (value := self._parse_cell(row, name, field.parse, currency, self._decimal)) is not None
+            ):
+                listing[field.key] = value
         if row.get("price"):
             if self._column.tax_included is not None:
                 listing.setdefault("tax_included", self._column.tax_included)

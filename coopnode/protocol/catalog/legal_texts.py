@@ -8,7 +8,6 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Collection, Iterable
-from contextlib import suppress
 from enum import StrEnum
 from typing import Any
 
@@ -59,9 +58,11 @@ def join_texts(rows: Iterable[tuple[bytes, bytes]]) -> dict[LegalTextKind, dict[
     parts: dict[tuple[str, str], dict[int, str]] = {}
     for key, value in rows:
         if match := _KEY.fullmatch(key):
-            with suppress(ProtocolError):
+            try:
                 text = records.decode_record(records.LEGAL, key, value)["text"]
-                parts.setdefault((match[1].decode(), match[2].decode()), {})[int(match[3])] = text
+            except ProtocolError:
+                continue
+            parts.setdefault((match[1].decode(), match[2].decode()), {})[int(match[3])] = text
     texts: dict[LegalTextKind, dict[str, str]] = {kind: {} for kind in LegalTextKind}
     for (kind, language), numbered in sorted(parts.items()):
         if max(numbered) < len(numbered):  # a text with a gap could mean something else

@@ -20,7 +20,7 @@ from coopnode.common.image_processing import list_image_sources
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.pricing_fields import PRICING_FIELDS
+from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 from coopnode.inventory.rpc_schemas import InventoryItemDetails, SaveProduct, VariantInput
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError
@@ -57,7 +57,7 @@ _SHARED_FIELDS: dict[str, tuple[str, Callable[[str], Any], Callable[[Any], str]]
     "attributes": ("attributes", _parse_attributes, _format_attributes),
 }
 """By form field: the listing field, and how to parse and format it. Parsing follows the rules of a file import."""
-_TEXT_FIELDS = ("title", "currency", "tax_included", "status", *_SHARED_FIELDS, *PRICING_FIELDS)
+_TEXT_FIELDS = ("title", "currency", "tax_included", "status", *_SHARED_FIELDS, *DETAIL_FIELDS)
 
 
 @dataclass(slots=True)
@@ -224,14 +224,14 @@ class ProductForm:
         if any(row.price for row in self.rows) and ("currency" in edited or not self.values["currency"]):
             with errors.catch("currency"):
                 self.values["currency"] = regions.parse_currency(self.values["currency"])
-        for name in edited & (_SHARED_FIELDS.keys() | PRICING_FIELDS.keys()):
+        for name in edited & (_SHARED_FIELDS.keys() | DETAIL_FIELDS.keys()):
             text = self.values[name]
             with errors.catch(name):
                 if name in _SHARED_FIELDS:
                     key, value = _SHARED_FIELDS[name][0], _SHARED_FIELDS[name][1](text) if text else None
                 else:
-                    pricing = PRICING_FIELDS[name]
-                    key, value = pricing.key, pricing.parse(text, self.values["currency"], None) if text else None
+                    detail = DETAIL_FIELDS[name]
+                    key, value = detail.key, detail.parse(text, self.values["currency"], None) if text else None
                 changes[key] = None if value in ([], {}) else value
                 _validate({key: changes[key]})
         with errors.catch("images"):
@@ -310,7 +310,7 @@ def format_listing(listing: Json) -> dict[str, str]:
             name: format_value(listing[key]) if key in listing else ""
             for name, (key, _, format_value) in _SHARED_FIELDS.items()
         },
-        **{name: pricing.format_listing(listing) for name, pricing in PRICING_FIELDS.items()},
+        **{name: detail.format_listing(listing) for name, detail in DETAIL_FIELDS.items()},
         "title": listing.get("title", ""),
         "currency": listing.get("currency", ""),
         "tax_included": "1" if listing.get("tax_included", True) else "",

@@ -24,7 +24,6 @@ CUSTOMER = {
     "billing_street": "Birdcage Walk 77",
     "billing_postcode": "60606",
     "billing_city": "Featherstead",
-    "billing_country": "DE",
     "email": "canary@quill.example",
 }
 GOAL_FORM = {"problem": "Canaryproblem", "goal": "Canarygoal", "name": "Quillfeather"}
@@ -67,7 +66,7 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
         guest, members = GuestBrowser(node), await member_ids(node)
         await guest.add_to_cart((members["The Mill"], "w1", 2))
         order_response = await guest.post(
-            "/cart/checkout", hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER
+            "/cart/checkout", hidden_fields(await guest.page("/cart/checkout")) | CUSTOMER | {"billing_country": "DE"}
         )
         order = str(order_response.headers["Location"]).partition("?")[0]
         goal_response = await guest.post("/goal", GOAL_FORM | {"invite": members["Corner Shop"]})

@@ -109,6 +109,12 @@ ALIASES: dict[str, tuple[str, ...]] = {
     "tax_class": (),
     "tax_category": (),
     "exemption_reason": (),
+    "manufacturer_contact": ("manufacturer address", "herstelleradresse", "herstellerangaben", "adresse du fabricant"),
+    "responsible_person": ("verantwortliche person", "personne responsable"),
+    "safety_information": ("warnings", "sicherheitshinweise", "warnhinweise", "avertissements"),
+    "ingredients": ("zutaten", "ingrédients"),
+    "allergens": ("allergene", "allergènes"),
+    "allergen_traces": ("may contain", "spuren", "traces"),
     "weight_g": ("weight (g)", "gewicht_g", "gewicht (g)", "poids (g)"),
     "min_quantity": (
         "minimum",

@@ -1,4 +1,4 @@
-"""The text form of a listing's pricing details, shared by the product form, `stock add` and the native CSV format."""
+"""The text form of a listing's pricing and safety details, shared by the product form, `stock add` and CSV files."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ _TAX_CATEGORIES = {"exempt": "E", "out-of-scope": "O"}
 
 
 @dataclass(frozen=True, slots=True)
-class PricingField:
+class DetailField:
     """How one field of the listing record is read from text and written back."""
 
     key: str
     """The field of the listing record."""
     parse: Callable[[str, str, str | None], Any]
-    """Takes the text, the currency and the decimal separator if known. Raises ParseError."""
+    """Takes the text, the currency and the decimal separator if known. Returns None for no value. Raises ParseError."""
     format: Callable[[Any, str], str] = lambda value, _currency: str(value)
 
     def format_listing(self, listing: Mapping[str, Any]) -> str:
@@ -78,36 +78,36 @@ def _format_tax_category(code: str, _currency: str) -> str:
     return next(name for name, candidate in _TAX_CATEGORIES.items() if candidate == code)
 
 
-PRICING_FIELDS = {
-    "base_quantity": PricingField("base_quantity", _parse_count),
-    "quantity_step": PricingField("quantity_step", _parse_step, _format_step),
-    "weight_tolerance_percent": PricingField(
+DETAIL_FIELDS = {
+    "base_quantity": DetailField("base_quantity", _parse_count),
+    "quantity_step": DetailField("quantity_step", _parse_step, _format_step),
+    "weight_tolerance_percent": DetailField(
         "weight_tolerance_bp", _parse_tolerance, lambda share_bp, _currency: money.format_tax_rate(share_bp)
     ),
-    "deposit": PricingField(
+    "deposit": DetailField(
         "deposit_minor",
         lambda text, currency, decimal: money.parse_price(text, currency, decimal=decimal),
         money.format_amount,
     ),
-    "weight_g": PricingField("weight_g", _parse_count),
-    "tax_class": PricingField("tax_class", _parse_label),
-    "tax_category": PricingField("tax_category", _parse_tax_category, _format_tax_category),
-    "exemption_reason": PricingField("exemption_reason", _parse_label),
-    "manufacturer_contact": PricingField("manufacturer", _parse_lines),  # a "manufacturer" column holds the brand
-    "responsible_person": PricingField("responsible_person", _parse_lines),
-    "safety_information": PricingField("safety_information", _parse_lines),
-    "ingredients": PricingField("ingredients", _parse_lines),
-    "allergens": PricingField("allergens", _parse_allergens, _format_list),
-    "allergen_traces": PricingField("allergen_traces", _parse_allergens, _format_list),
+    "weight_g": DetailField("weight_g", _parse_count),
+    "tax_class": DetailField("tax_class", _parse_label),
+    "tax_category": DetailField("tax_category", _parse_tax_category, _format_tax_category),
+    "exemption_reason": DetailField("exemption_reason", _parse_label),
+    "manufacturer_contact": DetailField("manufacturer", _parse_lines),  # a "manufacturer" column holds the brand
+    "responsible_person": DetailField("responsible_person", _parse_lines),
+    "safety_information": DetailField("safety_information", _parse_lines),
+    "ingredients": DetailField("ingredients", _parse_lines),
+    "allergens": DetailField("allergens", _parse_allergens, _format_list),
+    "allergen_traces": DetailField("allergen_traces", _parse_allergens, _format_list),
 }
 """By the name of the CSV column and of the form field."""
 
 
-def parse_pricing_fields(values: Mapping[str, Any], currency: str) -> dict[str, Any]:
-    """Return the listing fields for those of *values* that are pricing details and not empty. Raises ParseError."""
+def parse_detail_fields(values: Mapping[str, Any], currency: str) -> dict[str, Any]:
+    """Return the listing fields for those of *values* that are details and not empty. Raises ParseError."""
     parsed = {
         field.key: field.parse(values[name], currency, None)
-        for name, field in PRICING_FIELDS.items()
+        for name, field in DETAIL_FIELDS.items()
         if values.get(name)
     }
     return {key: value for key, value in parsed.items() if value is not None}
