@@ -59,6 +59,7 @@ _PRICE_TERMS = frozenset({
     "weight_tolerance_bp",
 })  # fmt: skip
 """Removed by an empty cell only if the row has a price, because they change what the price means."""
+_REMOVABLE_FIELDS = (_DESCRIPTIVE_FIELDS | {field.key for field in DETAIL_FIELDS.values()}) - _PRICE_TERMS
 
 
 @dataclass(frozen=True)
@@ -103,7 +104,7 @@ class ProductRowParser:
         self._has_families = rules.is_export or any(self._families.values())
         stated = {_LISTING_FIELDS.get(family, family) for family in (name.partition(":")[0] for name in names)}
         is_complete = rules.is_export or "image_hashes" in names  # only coopnode's own export has that column
-        self._complete = _DESCRIPTIVE_FIELDS & stated if is_complete else frozenset()
+        self._complete = _REMOVABLE_FIELDS & stated if is_complete else frozenset()
         terms = _PRICE_TERMS & stated if is_complete else {"base_quantity"} & stated
         self._complete_with_price = self._complete | terms | ({"base_quantity"} if rules.is_export else set())
         self._complete_with_unit = self._complete_with_price | {"pack_milli"}
@@ -170,6 +171,8 @@ class ProductRowParser:
         complete = self._complete
         if "price_minor" in listing:
             complete = self._complete_with_unit if "unit" in listing else self._complete_with_price
+        elif self._rules.is_export and "price" in cells:  # the shop no longer has a price, so neither must we
+            complete |= {"price_minor"}
         stock = self._parse_stock(row)
         return ImportedListing(sku, listing, stock, row.number, row.line_if_different(), dated_prices, complete)
 

@@ -10,6 +10,7 @@ import hashlib
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol
 
@@ -129,7 +130,7 @@ def _prepare(
     on_rows: Callable[[int], None],
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
-    from coopnode.inventory.importers import reader, unread_columns  # imported lazily to keep startup fast
+    from coopnode.inventory.importers import price_tiers, reader, unread_columns  # lazily, to keep startup fast
 
     outcome, lookup_mapping = ImportOutcome(), pipeline.load_column_mappings(data_dir, file)
     opened = reader.open_import_file(
@@ -142,7 +143,11 @@ def _prepare(
     report, row_count = outcome.report, 0
     # An invalid row may be one of the products that seem to be missing.
     can_skip = options.keep_going and not options.is_complete
-    for batch in pipeline.batch_records(pipeline.iter_valid_records(opened.rows, report, started.now_ms)):
+    expired: list[Message] = []
+    rows = price_tiers.watch_expired_prices(
+        opened.rows, datetime.fromtimestamp(started.now_ms / 1_000, UTC).date(), expired
+    )
+    for batch in pipeline.batch_records(pipeline.iter_valid_records(rows, report, started.now_ms)):
         if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
             execute(AddImportRows(batch))
         on_rows(report.imported + report.invalid + report.skipped - row_count)
@@ -156,6 +161,7 @@ def _prepare(
     outcome.questions = [
         *unread_columns.ask_about_columns(opened.source, columns, options.currency),
         *opened.find_doubts(),
+        *expired,
     ]
     is_complete = options.is_complete and report.imported > 0
     outcome.preview = execute(PreviewImport(opened.format_name, is_complete))

@@ -47,6 +47,8 @@ class TableFormat:
     """The fields that together identify the format. Spaces separate alternatives."""
     harmless: str = ""
     """Regular expression for unread columns that never affect what a buyer pays or gets."""
+    last_fixed: str = ""
+    """A row may end anywhere beyond the column of this field. By default, it must be as long as the header."""
     values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """Field -> regular expression for a whole cell -> replacement. The first match applies."""
     rules: RowRules = field(default_factory=RowRules)
@@ -111,7 +113,8 @@ class FieldTable:
         self.names = dict(zip(fields, table.header, strict=True))
         """Field -> column name as written."""
         self._format = table_format
-        self._table = replace(table, parsed_header=TableHeader(table.header_row, table.header, fields))
+        min_cells = fields.index(table_format.last_fixed) + 2 if table_format.last_fixed in fields else None
+        self._table = replace(table, parsed_header=TableHeader(table.header_row, table.header, fields, min_cells))
         self._cleaner = CellCleaner(table_format, fields)
 
     def __iter__(self) -> Iterator[TableRow | BadRow]:

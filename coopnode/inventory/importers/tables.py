@@ -98,6 +98,8 @@ class TableHeader:
     row: int
     names: tuple[str, ...]
     columns: tuple[str, ...]
+    min_cells: int | None = None
+    """How many cells a row needs, if it may omit the last columns."""
 
 
 @dataclass(frozen=True)
@@ -148,6 +150,8 @@ class TableSource(ABC):
         columns = self.columns
         if len(cells) == 1 and line == last_line and len(columns) > 2 and not set(cells[0]) & set(",;\t|"):
             cells = cells + [""] * (len(columns) - 1)  # a heading
+        elif len(cells) >= (self.parsed_header.min_cells or len(columns)):
+            cells = cells + [""] * (len(columns) - len(cells))
         text = "".join(cells)
         if len(cells) != len(columns) or "\ufffd" in text or "\0" in text:
             cause = self._validate_cells(cells, last_line - line)

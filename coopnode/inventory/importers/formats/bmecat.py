@@ -213,7 +213,7 @@ def _parse_pricing(
     blocks = element.findall(f"{element.tag}_PRICE_DETAILS")
     prices = [_select_prices(block.findall(f"{element.tag}_PRICE"), currency, context) for block in blocks]
     periods = [
-        PricePeriod(_build_pricing(selected, order, currency), *(_find_date(block, end) for end in ("start", "end")))
+        PricePeriod(_build_pricing(selected, order, currency), _find_date(block, "start"), _find_date(block, "end"))
         for block, selected in zip(blocks, prices, strict=True)
     ]
     if order is None and any("base_quantity" in period.pricing for period in periods):

@@ -71,7 +71,7 @@ def read_listings(source: RecordSource, context: ReadContext) -> Iterator[RowRes
         raise describe_unsupported(source.path, f"BNN {header[1]}")
     try:
         price_list = _PriceList(
-            context, header[6].upper() or context.currency, *map(fields.parse_date, (header[7], header[8]))
+            context, header[6].upper() or context.currency, fields.parse_date(header[7]), fields.parse_date(header[8])
         )
     except ParseError as error:
         raise describe_damage(source.path, header.line) from error

@@ -42,6 +42,7 @@ _RETAIL_PRICE_TYPES = ("SRP", "RTP")
 _START_DATES, _END_DATES = ("194", "157", "7"), ("206", "36")
 _CHARACTERISTICS = {"35": "Color", "98": "Size"}
 _ENCODINGS = {"UNOD": "iso8859-2", "UNOE": "iso8859-5", "UNOF": "iso8859-7"}
+_DEFAULT_UNA = "UNA:+.? '"
 _DELETED, _MIN_ORDER_QUANTITY = "2", "53"
 
 
@@ -105,7 +106,7 @@ def _read_segments(source: RecordSource) -> list[_Segment]:
     encoding = next((name for syntax, name in _ENCODINGS.items() if syntax.encode() in content[:40]), "latin-1")
     text = content.decode("utf-8-sig" if source.is_utf8 else encoding, "replace").strip("\x1a \r\n")
     text = text.replace("\r", "").replace("\n", "")  # some programs wrap lines in the middle of a segment
-    characters = Characters.from_str(text[:9]) if text.startswith("UNA") else Characters()
+    characters = Characters.from_str(text[:9] if text.startswith("UNA") else _DEFAULT_UNA)
     segments: list[_Segment] = []
     try:
         # Raw segments, because real messages rarely pass pydifact's validation against one directory.

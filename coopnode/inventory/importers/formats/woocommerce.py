@@ -156,6 +156,7 @@ FORMAT = _LocalizedFormat(
     },
     required=("type", "sku", "title", "price", "published"),
     harmless=r"\w+ \d+ .*|tax status|low stock amount|featured|is featured\?",
+    last_fixed="parent",  # it exports in batches, and later ones may add attribute and meta columns
     values={
         "published": {"0|-1": "no"},
         "available": {"backorder": "yes", "0": "no"},

@@ -16,6 +16,8 @@ from coopnode.inventory.importers.reader import (
     open_import_file,
     read_listings,
 )
+from tests.support.members import InMemoryCoop
+from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.inventory.importers.sample_files import (
     EXAMPLES,
     listings_by_sku,
@@ -170,6 +172,15 @@ SHOPIFY_HEADER = "Handle,Title,Variant SKU,Variant Inventory Tracker,Variant Pri
 )
 def test_file_has_expected_offer(tmp_path: Path, content: str, expected: str) -> None:
     assert summarize_offers(read_listings(write_file(tmp_path, "file", content))) == {"A": expected}
+
+
+def test_import_asks_if_all_prices_have_expired(net: InMemoryCoop) -> None:
+    shop = ImportingShop(net)
+    (question,) = shop.import_text(build_bmecat(build_bmecat_price("5.00", year="2019"))).questions
+    assert "'A', whose price ended on 2019-12-31" in str(question)
+    shop.import_text(build_bmecat(build_bmecat_price("5.00", year="2019") + build_bmecat_price("8.00")))
+    shop.import_text(build_bmecat(build_bmecat_price("9.00"), "update"))
+    assert shop.get_listings() == {"A": {"title": "Tie", "price_minor": 900, "currency": "EUR", "tax_included": False}}
 
 
 def test_price_in_inconvertible_unit_is_rejected(tmp_path: Path) -> None:

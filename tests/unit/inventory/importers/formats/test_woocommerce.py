@@ -115,6 +115,17 @@ def test_variation_inherits_from_parent_in_any_row_order(tmp_path: Path, parent_
     )
 
 
+def test_row_may_lack_columns_that_later_batches_added(tmp_path: Path) -> None:
+    row = build_row(id="1", sku="A", name="a")
+    assert single_listing(import_rows(tmp_path, row.removesuffix(',""' * 4))).listing["price_minor"] == 1000
+    assert isinstance(import_rows(tmp_path, row.removesuffix(',""' * 8))[0], BadRow)
+
+
+def test_empty_price_removes_the_price(tmp_path: Path) -> None:
+    imported = single_listing(import_rows(tmp_path, build_row(id="1", sku="A", name="a", price="")))
+    assert "price_minor" in imported.complete_fields - imported.listing.keys()
+
+
 def test_missing_sku_is_derived_from_id(tmp_path: Path) -> None:
     outcomes = import_rows(
         tmp_path,
