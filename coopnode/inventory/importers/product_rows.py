@@ -51,8 +51,7 @@ _LISTING_FIELDS = {
 }
 _DESCRIPTIVE_FIELDS = frozenset({
     "text", "brand", "gtin", "mpn", "category", "tags", "language", "url", "image_urls", "images", "variant_of",
-    "attributes", "weight_g", "manufacturer", "responsible_person", "safety_information", "ingredients", "allergens",
-    "allergen_traces",
+    "attributes", "weight_g",
 })  # fmt: skip
 _PRICE_TERMS = frozenset({
     "price_tiers", "base_quantity", "unit", "pack_milli", "min_quantity", "quantity_step", "deposit_minor",
