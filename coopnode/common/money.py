@@ -63,6 +63,7 @@ _CURRENCY_SYMBOLS: dict[str, tuple[str, ...]] = {
 }
 _ABBREVIATIONS = frozenset({"rs", "fr", "sfr", "kr"})
 _SPACES = str.maketrans(dict.fromkeys("\u00a0\u202f\u2009\t", " ") | {"\u2019": "'", "\u2212": "-"})
+_PLAIN_PRICE = re.compile(r"[0-9]{1,7}[.,][0-9]{2}")
 _NUMBER = re.compile(r"[0-9]+(?:[., '][0-9]+)*")
 _NUMERIC_PART = re.compile(r"[0-9](?:.*[0-9])?", re.DOTALL)
 _ZERO_FRACTION_SUFFIXES = frozenset({",-", ".-", ",–", ".–", ",—", ".—"})
@@ -82,6 +83,8 @@ def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
     too many decimals or names another currency.
     """
     places = currency_exponent(currency)
+    if places == 2 and _PLAIN_PRICE.fullmatch(text):  # most prices of a large import
+        return int(text[:-3] + text[-2:])
     if places == 0:
         separators: str | None = ""
     elif decimal is None and places > 2:

@@ -62,7 +62,6 @@ def import_inventory(
     """
     from coopnode.cli.commands import inventory_columns
     from coopnode.common import config
-    from coopnode.inventory.importers.reader import estimate_row_count
 
     state.data_dir.check_exists()
     _check_readable(file)
@@ -74,8 +73,7 @@ def import_inventory(
             inventory_columns.choose_column_mapping(state.data_dir, file, changes, interactive=interactive)
         options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored)
         with ExitStack() as display:
-            row_count = estimate_row_count(file) if sys.stderr.isatty() else None
-            progress = display.enter_context(output.show_progress(file.name, row_count))
+            progress = display.enter_context(output.show_progress(file.name, _estimate_row_count(file)))
 
             def confirm(pending: ImportOutcome) -> bool:
                 display.close()
@@ -128,6 +126,15 @@ def _check_readable(file: Path) -> None:
         ) from error
     except OSError:
         pass  # the importer reports other errors
+
+
+def _estimate_row_count(file: Path) -> int | None:
+    """Return the length of the progress bar, if one is shown. Loading the readers takes a while."""
+    if not sys.stderr.isatty():
+        return None
+    from coopnode.inventory.importers.file_type import estimate_row_count
+
+    return estimate_row_count(file)
 
 
 def _can_prompt() -> bool:

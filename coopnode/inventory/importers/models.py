@@ -64,7 +64,7 @@ class DatedPrice:
     """A sale outlasts a later change of the regular price, but applies only while it is lower."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # not frozen, which makes creating one for every row several times slower
 class ImportedListing:
     """A row that creates or updates a product. What it does not state is left unchanged.
 

@@ -108,11 +108,11 @@ class _RowEncoder:
     def __init__(self, updated_at_ms: int) -> None:
         self._updated_at_ms = updated_at_ms
         self._rows_by_sku = CompactIndex()
-        self._stock_values: dict[tuple[object, ...], bytes] = {}
+        self._stock_values: dict[str, bytes] = {}
 
     def encode(self, row: ImportedListing) -> tuple[RowResult, list[EncodedRecord]]:
         key = records.make_listing_key(row.sku)
-        is_stock_only = not (row.listing or row.complete_fields or row.dated_prices is not None or not row.stock)
+        is_stock_only = row.stock and not row.listing and not row.complete_fields and row.dated_prices is None
         encoded = [] if is_stock_only else [(LISTING, key, _encode_listing(key, row))]
         for level in row.stock:
             stock_key = records.make_stock_key(row.sku, level.location) if level.location else key + b"\0"
@@ -130,7 +130,7 @@ class _RowEncoder:
         return BadRow(row.row, cause, row.line), []
 
     def _encode_stock(self, key: bytes, level: ImportedStockLevel) -> bytes:
-        cache_key = repr(level.quantity_milli), repr(level.available)  # unvalidated, and 1 equals 1.0 and True
+        cache_key = repr((level.quantity_milli, level.available))  # as text, because 1 equals 1.0 and True
         value = self._stock_values.get(cache_key)
         if value is None:
             value = records.encode_record(STOCK, key, level.to_record_fields(self._updated_at_ms))

@@ -39,7 +39,7 @@ class UnknownColumnsError(UnreadableFileError):
     """The file is a table, but its columns need to be mapped."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # not frozen, which makes creating one for every row several times slower
 class TableRow:
     """A data row: its spreadsheet row number, its first line in the file and its stripped cells."""
 
@@ -81,7 +81,7 @@ class TableRow:
         return WithdrawnRow(self.number, cause, self.line_if_different(), sku=sku)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class RawRow:
     """An unvalidated row: its number, first and last line, and cells."""
 
