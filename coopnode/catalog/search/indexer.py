@@ -48,6 +48,8 @@ Until then, searches keep the old segment files open. The last value also bounds
 """
 REINDEX_BATCH_SIZE = 500
 """Listings reindexed per step. Other writers wait for each step."""
+MIN_DEFERRED_CHUNKS = 16
+"""A change to this many storage chunks, and to most of a catalog, is indexed in steps so that orders need not wait."""
 STOCK_SNAPSHOT_INTERVAL_S = 300.0
 """How often stock snapshots are saved for the next start."""
 _DONE = object()
@@ -77,6 +79,8 @@ class SearchIndexer:
         """Listing changes per catalog. A running reindex must not duplicate documents added by a concurrent change."""
         self._reindexed_seq: dict[StreamId, int] = {}
         """Latest change seen by a reindex of each catalog. Such a change may be indexed before it is submitted."""
+        self._deferred: dict[StreamId, int] = {}
+        """Catalogs that wait to be reindexed in steps, with the change that required it."""
         self._seq = self._searchable_seq = self.index.checkpoint
         self._complete_seq: int | None = self.index.checkpoint
         """While catching up, the sequence number up to which the index has no gaps; otherwise None."""
@@ -152,6 +156,8 @@ class SearchIndexer:
         while not self._is_broken:
             await self._save_stock_snapshots()
             await self._wait_for_changes()
+            if self._deferred:
+                await self._run_steps(self._deferred_steps())
             await asyncio.sleep(
                 min(max(COMMIT_DELAY_S, self._commit_duration_s * (1 / MAX_COMMIT_TIME_SHARE - 1)), 2.0)
             )
@@ -235,6 +241,12 @@ class SearchIndexer:
         self._commit()
         self._sellers_loaded = True
 
+    def _deferred_steps(self) -> WorkSteps:
+        for stream, seq in list(self._deferred.items()):
+            yield from self._reindex_steps(stream)
+            if self._deferred[stream] == seq:
+                del self._deferred[stream]
+
     def _reset_if_rolled_back(self) -> None:
         """Start indexing from the beginning if the database is older than the index, as after a restore.
 
@@ -299,7 +311,9 @@ class SearchIndexer:
             ]
             is_new = not preindexed_chunks and not changed.replaced_chunks and seq > self._reindexed_seq.get(stream, 0)
             self._change_counts[stream] += changed != CollectionChanges()
-            if (
+            if not preindexed_chunks and self._is_bulk_change(stream, len(pending_chunks)):
+                self._deferred[stream] = seq
+            elif (
                 not changed.is_reset
                 and self._index_chunks(stream, pending_chunks, is_new=is_new)
                 and self._index_rewritten_chunks(stream, changed.rewritten)
@@ -314,6 +328,11 @@ class SearchIndexer:
             self._searchable_seq = self._seq
         else:
             self._dirty.set()
+
+    def _is_bulk_change(self, stream: StreamId, chunk_count: int) -> bool:
+        if self._task is None or chunk_count < MIN_DEFERRED_CHUNKS:
+            return False
+        return 2 * chunk_count >= len(self._database.read(_list_chunk_prefixes, stream, LISTING))
 
     def _index_chunks(self, stream: StreamId, chunk_ids: Iterable[int], *, is_new: bool) -> bool:
         """Index the listings in the given storage chunks of a catalog. Return False if a chunk no longer exists."""
@@ -349,6 +368,9 @@ class SearchIndexer:
         self.rejected_count += self.index.add_listings(stream.member_id, rows, is_new=is_new)
 
     def _commit(self) -> None:
+        if self._deferred:  # Other changes become searchable, but the checkpoint must stay before the deferred ones.
+            self.index.commit(self.index.checkpoint)
+            return
         self._dirty.clear()
         if self._seq > self.index.checkpoint:
             complete_seq = self._seq if self._complete_seq is None else self._complete_seq

@@ -127,3 +127,21 @@ async def test_failed_change_is_not_masked_by_later_change(tmp_path: Path, store
     search_indexer.submit_change(*store.write(apply_change, BERT, [1]))
     await search_indexer.stop()
     assert count_after_restart(tmp_path / "index", store) == 2
+
+
+@pytest.mark.parametrize("is_stopped_early", [False, True])
+async def test_bulk_change_is_indexed_in_steps(tmp_path: Path, store: Database, *, is_stopped_early: bool) -> None:
+    search_indexer, writer = SearchIndexer(tmp_path / "index", store), InterceptingWriter()
+    await search_indexer.start(writer)
+    await wait_until(lambda: search_indexer.is_ready)
+    with patch.object(search_indexer.index, "add_listings", wraps=search_indexer.index.add_listings) as add_listings:
+        search_indexer.submit_change(*store.write(apply_change, ANNA, range(1_200)))
+        await asyncio.gather(*search_indexer._jobs)
+        assert not add_listings.called, "the job that receives the change leaves the writer thread to orders"
+    change = store.write(apply_change, ANNA, range(1_200, 1_203), range(5))
+    search_indexer.submit_change(*change)
+    if not is_stopped_early:
+        await wait_until(lambda: search_indexer.searchable_seq == change[2])
+        assert search_indexer.search("hammer", 1, 0).total == 1_198
+    await search_indexer.stop()
+    assert count_after_restart(tmp_path / "index", store) == 1_198
