@@ -72,7 +72,7 @@ class ServerProcess:
         """Return the CPU time of the process and its children."""
         pid = self.process.pid
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text("ascii").split()
-        return sum(map(_read_cpu_seconds, (str(pid), *children)))
+        return sum(map(read_cpu_seconds, (str(pid), *children)))
 
     def stop(self) -> None:
         """Stop the process, killing it if it does not exit in time."""
@@ -87,7 +87,8 @@ class ServerProcess:
         self.process.stdout.close()
 
 
-def _read_cpu_seconds(pid: str) -> float:
+def read_cpu_seconds(pid: str) -> float:
+    """Return the CPU time of one process."""
     fields = Path(f"/proc/{pid}/stat").read_text("ascii").rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 

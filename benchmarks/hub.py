@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import random
 import sys
+from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
@@ -32,9 +33,14 @@ from coopnode.storage import Transaction
 SEED = 5
 
 
-def populate_hub(path: Path, count: int, members: int = MAX_FOUNDERS) -> None:
-    """Create a node that stores and indexes *count* listings, spread over *members* members."""
-    rng, listings = random.Random(7), ListingGenerator(SEED).generate_listings(count)
+def populate_hub(
+    path: Path, count: int, members: int = MAX_FOUNDERS, listings: Iterator[tuple[bytes, bytes]] | None = None
+) -> None:
+    """Create a node that stores and indexes *count* listings, spread over *members* members.
+
+    *listings* yields (SKU, encoded listing). By default they are generated.
+    """
+    rng, listings = random.Random(7), listings or ListingGenerator(SEED).generate_listings(count)
     keys = [create_data_dir(path, "Hub")] + [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 1)]
     coop_id, bundle = create_charter(keys)
     context, lock = open_context(DataDirectory(path), ENV, None)

@@ -139,6 +139,19 @@ class FacetSchema(ApiResponse, frozen=True, kw_only=True):
     exact: Annotated[bool, describe_field("False if the counts are extrapolated from a sample.")]
 
 
+class SuggestionRequest(ApiRequest, frozen=True, kw_only=True):
+    """The start of a search text."""
+
+    q: Annotated[str, Meta(max_length=500, description="The text so far. Its last word needs two letters.")] = ""
+    limit: Annotated[int, Meta(ge=1, le=10, description="Maximum number of suggestions.")] = 6
+
+
+class SuggestionResponse(ApiResponse, frozen=True, kw_only=True):
+    """Completions of a search text from the titles of this node's listings."""
+
+    suggestions: Annotated[tuple[str, ...], describe_field("Whole search texts, the one with most results first.")]
+
+
 class ProductSearchResponse(ApiResponse, frozen=True, kw_only=True):
     """Matching products, best match first, each with its top offer."""
 

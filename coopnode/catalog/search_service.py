@@ -66,6 +66,10 @@ class SearchService:
             else results
         )
 
+    def suggest(self, tx: Transaction, text: str, limit: int) -> list[str]:
+        """Return up to *limit* completions of a search text that is being typed. Raises CorruptIndexError."""
+        return self._indexer.index.suggest(text, limit, self._build_ranking_context(tx, SearchQuery()))
+
     def find_offers(
         self, tx: Transaction, product_id: int, query: SearchQuery | None = None, *, merge_equivalent: bool = True
     ) -> tuple[OfferHit, ...]:

@@ -13,7 +13,7 @@ from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import PHONE, check_layout, check_page
 from tests.support.rpc import rpc
-from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
 MAX_TAPS = 7
 MAX_TAB_PRESSES = 40
@@ -99,6 +99,21 @@ async def test_guest_orders_by_keyboard(page: Page, shop: RunningNode) -> None:
     await tab_to(page, page.get_by_role("button", name=ORDER_BUTTON))
     await page.keyboard.press("Enter")
     await expect_order(page, shop)
+
+
+async def test_search_box_suggests_while_typing(page: Page, shop: RunningNode) -> None:
+    await wait_until(lambda: shop.node.indexer.search("rye", 1, 0).total == 1)
+    await page.goto(shop.url)
+    box = page.get_by_role("searchbox")
+    await box.fill("rye fl")
+    await expect(page.get_by_role("option")).to_have_text(["rye flour"])
+    await box.press("ArrowDown")
+    await expect(box).to_have_value("rye flour")
+    await box.press("Escape")
+    await expect(box).to_have_value("rye fl")
+    await box.fill("flo")
+    await page.get_by_role("option").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("1 result for “flour”")
 
 
 async def test_cart_finds_local_delivery_from_the_browser_location(browser: Browser, shop: RunningNode) -> None:

@@ -160,6 +160,14 @@ PRODUCTS = ApiEndpoint(
     product_api_schemas.ProductSearchRequest,
     requires_coop=False,
 )
+SUGGESTIONS = ApiEndpoint(
+    "suggestions",
+    "/api/v1/suggestions",
+    "Complete a search text while it is being typed.",
+    product_api_schemas.SuggestionResponse,
+    product_api_schemas.SuggestionRequest,
+    requires_coop=False,
+)
 PRODUCT = ApiEndpoint(
     "product",
     "/api/v1/products/{product_id}",

@@ -22,7 +22,12 @@ from coopnode.catalog.models import (
     SearchResults,
     SearchSort,
 )
-from coopnode.catalog.product_api_schemas import OfferFilterRequest, ProductRequest, ProductSearchRequest
+from coopnode.catalog.product_api_schemas import (
+    OfferFilterRequest,
+    ProductRequest,
+    ProductSearchRequest,
+    SuggestionRequest,
+)
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search_service import SearchService
@@ -74,6 +79,15 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         return await respond_from_snapshot(
             node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
         )
+
+    async def suggest_texts(request: web.Request) -> web.Response:
+        """Complete a search text."""
+        params = parse_query(request, SuggestionRequest)
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {"suggestions": get_search_service().suggest(tx, params.q, params.limit)}
+
+        return await respond_from_snapshot(node, catalog_cache, request, build, cacheable=True)
 
     async def get_product(request: web.Request) -> web.Response:
         """Return all offers of a product."""
@@ -134,6 +148,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield from bind_operation(endpoints.PROVED_PRODUCTS, search_products_with_proofs)
     yield from bind_operation(endpoints.PROVED_PRODUCT, get_product_with_proofs)
     yield from bind_operation(endpoints.PRODUCTS, search_products)
+    yield from bind_operation(endpoints.SUGGESTIONS, suggest_texts)
     yield from bind_operation(endpoints.PRODUCT, get_product)
 
 

@@ -25,6 +25,7 @@ SEARCH_ROUTES = frozenset(
     (
         *("/", "/product/{product_id}", "/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings"),
         *("/api/v1/proved/products", "/api/v1/proved/products/{product_id}", "/api/v1/proved/listings"),
+        "/api/v1/suggestions",
     )
 )
 """Routes that run a search."""

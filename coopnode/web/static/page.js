@@ -62,6 +62,72 @@ function enableLocateButton(button) {
 }
 document.querySelectorAll("button[data-locate]").forEach(enableLocateButton);
 
+// Suggestions while typing. The arrow keys choose one, and Escape closes the list.
+function enableSuggestions(input) {
+  const list = Object.assign(document.createElement("ul"), { id: `${input.id}-suggestions`, className: "suggestions", hidden: true });
+  list.setAttribute("role", "listbox");
+  list.setAttribute("aria-label", input.placeholder);
+  input.form.append(list);
+  input.setAttribute("aria-autocomplete", "list");
+  input.setAttribute("aria-controls", list.id);
+  let timer, request, typed, selected;
+
+  function show(texts) {
+    const options = texts.map((textContent, index) => {
+      const option = Object.assign(document.createElement("li"), { id: `${list.id}-${index}`, textContent, dir: "auto" });
+      option.setAttribute("role", "option");
+      return option;
+    });
+    list.replaceChildren(...options);
+    list.hidden = !texts.length;
+    select(null);
+  }
+  function select(option) {
+    selected?.removeAttribute("aria-selected");
+    selected = option;
+    option?.setAttribute("aria-selected", "true");
+    if (option) input.setAttribute("aria-activedescendant", option.id);
+    else input.removeAttribute("aria-activedescendant");
+  }
+  function cancel() {
+    clearTimeout(timer);
+    request?.abort();
+  }
+  async function load() {
+    request = new AbortController();
+    try {
+      const response = await fetch(`${input.dataset.suggest}?${new URLSearchParams({ q: typed })}`, { signal: request.signal });
+      show(response.ok ? (await response.json()).suggestions : []);
+    } catch {
+      // Searching works without suggestions.
+    }
+  }
+
+  input.addEventListener("input", () => {
+    cancel();
+    typed = input.value;
+    if (typed.trim().length < 2) show([]);
+    else timer = setTimeout(load, 150);
+  });
+  input.addEventListener("blur", () => (cancel(), show([])));
+  input.addEventListener("keydown", (event) => {
+    if (list.hidden || event.isComposing || !["ArrowDown", "ArrowUp", "Escape"].includes(event.key)) return;
+    event.preventDefault();
+    cancel();
+    if (event.key === "Escape") show([]);
+    else if (event.key === "ArrowDown") select(selected ? selected.nextSibling : list.firstChild);
+    else select(selected ? selected.previousSibling : list.lastChild);
+    input.value = selected?.textContent ?? typed;
+  });
+  list.addEventListener("mousedown", (event) => event.preventDefault()); // Keeps the focus in the field.
+  list.addEventListener("click", ({ target }) => {
+    if (target === list) return;
+    input.value = target.textContent;
+    input.form.requestSubmit();
+  });
+}
+document.querySelectorAll("input[data-suggest]").forEach(enableSuggestions);
+
 // Remove an image that fails to load, which uncovers the placeholder behind it.
 for (const image of document.querySelectorAll(".media img, .avatar img")) {
   if (image.complete && image.currentSrc && !image.naturalWidth) image.remove();

@@ -34,6 +34,7 @@ WORKER_ROUTES = frozenset(
     (
         *("/", "/product/{product_id}", "/listing/{member}/{sku}"),
         *("/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
+        "/api/v1/suggestions",
     )
 )
 """Routes that are expensive and return the same response to everyone."""

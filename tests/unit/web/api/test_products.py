@@ -108,6 +108,12 @@ async def test_pagination_follows_link_headers(node: RunningNode) -> None:
     assert (await node.get("/api/v1/products?cursor=f.f")).json()["type"] == "urn:coopnode:problem:invalid_cursor"
 
 
+async def test_suggestions(node: RunningNode) -> None:
+    assert await node.json("/api/v1/suggestions?q=Claw+ha") == {"suggestions": ["Claw hammer"]}
+    assert await node.json("/api/v1/suggestions?q=nail+ha") == {"suggestions": []}
+    assert (await node.get("/api/v1/suggestions?q=ha&limit=99")).status == 400
+
+
 def test_api_enums_match_catalog_enums() -> None:
     hints = get_type_hints(ProductSearchRequest) | get_type_hints(OfferFilterRequest)
     assert get_args(hints["sort"]) == tuple(SearchSort)
