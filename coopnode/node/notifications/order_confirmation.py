@@ -21,7 +21,6 @@ from coopnode.core.context import NodeContext
 from coopnode.node.notifications.channels import EmailAttachment
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
-from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import bank_details
@@ -65,10 +64,10 @@ def build_confirmation(
     for order in orders:
         files = [] if order.status in _FAILED_STATUSES else list(_load_legal_texts(tx, order))
         paragraphs = [_describe_seller(tx, context, order), _describe_contents(order), _describe_payment(order)]
-        if is_verified and order.shipping_method and order.shipping_method.kind != ShippingKind.PICKUP:
+        if is_verified and order.shipping_method and order.shipping_method.kind != "pickup":
             paragraphs.append(_describe_address(order.customer.shipping_address))
         if files:
-            paragraphs.append([_("Attached for your records:"), *(file.name for file in files)])
+            paragraphs.append(iter([_("Attached for your records:"), *(file.name for file in files)]))
         blocks = ("\n".join(map(sanitize_text, filter(None, lines))) for lines in paragraphs)
         sections.append("\n\n".join(filter(None, blocks)))
         attachments += files
@@ -111,7 +110,7 @@ def _describe_contents(order: OrderView) -> Iterator[str]:
     for discount in order.discounts:
         yield _format_row(discount.reason or _("Discount"), format_money(discount.amount.minor, order.currency))
     if (method := order.shipping_method) is not None:
-        name = _("Pickup") if method.kind == ShippingKind.PICKUP else method.name
+        name = _("Pickup") if method.kind == "pickup" else method.name
         if order.collector:
             name = _("Delivered by {name}", name=order.collector_name)
         elif method.days:

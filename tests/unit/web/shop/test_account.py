@@ -101,8 +101,8 @@ async def test_requests_for_links_are_limited_and_reveal_no_account(coop: LocalC
 
     coop.clock.ahead_ms += DAY_MS
     await stranger.post("/account/sign-in", {"email": EVE})
-    (email,) = await take_emails(shop)
-    await stranger.post(find_path(email, "/email/unsubscribe/"), {})
+    (message,) = await take_emails(shop)
+    await stranger.post(find_path(message, "/email/unsubscribe/"), {})
     await stranger.post("/account/sign-in", {"email": EVE})
     assert await take_emails(shop) == []
     assert (await stranger.post("/account/sign-in", {"email": f"{GIL}\nBcc: {EVE}"})).status == 400
