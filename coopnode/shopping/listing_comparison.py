@@ -279,6 +279,9 @@ class _WordAlignment:
                 for position in links
             )
             return not is_modifier and bool(links or line.head_concepts)
+        categories = map(self._stem, self._listing.get("category", ()))
+        if not links and self._stem(line.words[line.head].text) in categories:  # "Carrot" in the category "Seeds"
+            return False
         if line.head_concepts and title.head_concepts:
             if not line.head_concepts.isdisjoint(_with_subtypes(title.head_concepts)):
                 return False

@@ -106,6 +106,12 @@ def test_synonym_is_reported() -> None:
     assert score.comparison.synonyms == ("Brötchen",)
 
 
+def test_category_can_name_the_kind_of_product() -> None:
+    title = "Carrot 'Nantes 2' - Packet, Organic"
+    assert score_title("carrot seeds", title, category=["Garden", "Seeds"]).is_plausible
+    assert not score_title("carrot seeds", title, category=["Vegetables and seeds"]).is_plausible
+
+
 def test_plain_product_and_common_category_rank_first() -> None:
     listings = [
         {"title": "Tamarillo nectar", "category": ["Drinks"]},
