@@ -104,6 +104,7 @@ _HEADER_KEYWORDS = {
     "currency": "currency wahrung devise moneda valuta waluta moeda",
     "quantity": "quantity qty stock bestand menge best lagerbestand anzahl lager quantite qte existencias cantidad"
     " inventory onhand soh qoh hand vorrat istbestand lagermenge inventaire"
+    " count inventurmenge"
     " giacenza quantita voorraad aantal stan ilosc estoque quantidade antal",
     "available": "available verfugbar lieferbar disponible disponibile beschikbaar dostepny",
     "location": "location warehouse standort filiale lagerort emplacement depot almacen magazzino locatie",
@@ -266,6 +267,8 @@ def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tupl
     if name.casefold().startswith(native_csv.ATTRIBUTE_PREFIX):
         return {ATTRIBUTE_FIELD: (100, MappingReason.NAME)}
     words, exact = normalize_name(name), native_csv.field_for_column(name.casefold())
+    if exact == "text" and "title" in _score_values(cells, row_count):  # short: the name, unless another column is
+        return {"title": (_NAMED_SCORE + 1, MappingReason.SHORT_TEXT), exact: (_NAMED_SCORE, MappingReason.NAME)}
     if exact and exact not in _PREFERRED_NAMES and _values_fit_field(exact, cells):
         return {exact: (200, MappingReason.NAME)}
     name_scores = _score_name(words) | ({exact: 100} if exact else {})

@@ -97,6 +97,12 @@ def test_only_selling_price_and_stock_are_suggested(tmp_path: Path, header: str,
     assert " ".join(field or "-" for field, _ in suggest_fields(path).values()) == f"sku title {expected}"
 
 
+@pytest.mark.parametrize(("other", "expected"), [("Item name", ["text", "title"]), ("Brand", ["title", "brand"])])
+def test_short_description_is_the_title_if_there_is_none(tmp_path: Path, other: str, expected: list[str]) -> None:
+    path = write_file(tmp_path, "stock.csv", f"Description,{other}\nOil can,Tilia oiler\n")
+    assert [field for field, _ in suggest_fields(path).values()] == expected
+
+
 def test_specific_code_is_preferred_to_id(tmp_path: Path) -> None:
     path = write_file(tmp_path, "stock.csv", "ID,Item name,Stock code,SKU\nexport_1,Garden fork,GF-1,\n")
     assert [field for field, _ in suggest_fields(path).values()] == ["", "title", "sku", ""]
