@@ -50,7 +50,7 @@ def coop(tmp_path: Path) -> Any:
     local_coop = LocalCoop(tmp_path)
     anna, bert = local_coop.create("Anna's Lamps", "Bert's Household", coop="Northside")
     now = time.time_ns() // 1_000_000
-    lamp = {"gtin": "2050000000010", "currency": "EUR", "category": ["Electrical", "Lamps"], "brand": "Lumora"}
+    lamp = {"gtin": "4006381333931", "currency": "EUR", "category": ["Electrical", "Lamps"], "brand": "Lumora"}
     anna.publish_records(
         [
             listing_record("lamp", "LED lamp E27, 4 W", price_minor=578, text="Warm light.", **lamp),
@@ -67,7 +67,7 @@ def coop(tmp_path: Path) -> Any:
     )
     bert.publish_records(
         [
-            listing_record("4711", "Lumora LED E27 4W", price_minor=499, **lamp),
+            listing_record("4711", "Lumora LED lamp E27 4W", price_minor=499, **lamp),
             stock_record("4711", updated_at_ms=now, quantity_milli=0),
             profile_record("Bert's Household", "Everything for the house.", 470_300_000),
         ]
