@@ -4,15 +4,16 @@
 const locale = { en: "en-GB" }[document.documentElement.lang] ?? document.documentElement.lang;
 const DATE_PARTS = { day: "numeric", month: "short", year: "numeric" };
 const TIME_PARTS = { ...DATE_PARTS, hour: "2-digit", minute: "2-digit" };
-const [dateFormat, dateTimeFormat, zonedFormat] = [DATE_PARTS, TIME_PARTS, { ...TIME_PARTS, timeZoneName: "short" }].map(
-  (parts) => new Intl.DateTimeFormat(locale, parts),
-);
+const ZONED_PARTS = { ...TIME_PARTS, timeZoneName: "short" };
+// Creating a format loads locale data, which takes a phone long enough to delay input. Most pages need none.
+const formats = new Map();
+const getFormat = (parts) => formats.get(parts) ?? formats.set(parts, new Intl.DateTimeFormat(locale, parts)).get(parts);
 for (const time of document.querySelectorAll("time")) {
   const isDay = time.hasAttribute("data-day");
   if (!isDay) time.title = time.textContent;
   // The time of an outage gets compared with logs and passed on to others, so it names its zone.
-  const timeFormat = time.closest("[role=status], [role=alert], .findings") ? zonedFormat : dateTimeFormat;
-  time.textContent = (isDay ? dateFormat : timeFormat).format(new Date(time.dateTime));
+  const timeParts = time.closest("[role=status], [role=alert], .findings") ? ZONED_PARTS : TIME_PARTS;
+  time.textContent = getFormat(isDay ? DATE_PARTS : timeParts).format(new Date(time.dateTime));
 }
 
 // Tabs scroll horizontally on phones; bring the current item into view.
