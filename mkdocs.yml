@@ -47,6 +47,7 @@ nav:
       - sellers/admin.md
       - sellers/products.md
       - sellers/file-formats.md
+      - sellers/categories.md
       - sellers/pricing.md
       - sellers/feeds.md
       - sellers/till-and-erp.md

@@ -33,6 +33,7 @@ _TOKEN_PATTERN = re.compile(
     r"|(w/o?(?= )|[\w\u0900-\u0e7f]+(?:(?:-|(?<=\d)[./](?=\d))\w+)*(?:\++(?!\w)|#)?|[+<>≤≥→*★]|[,;:(|–]|(?<= )-(?= ))"
     r"(?:'s\b)?"
 )
+_FIRST_SIGN = re.compile("[^a-z ]|pack of|lot de")
 _BOLT_SIZE = re.compile(r"\b(m\d\d?)x(?=\d)")
 _SEPARATORS = frozenset(",;:(|–-")
 _RELATIONS = {
@@ -123,10 +124,12 @@ def _read_brand_terms(brand: str) -> tuple[Term, ...]:
 
 def _read_terms(text: str) -> list[Term]:
     """Return the terms of normalized text, those of the first comma-separated part last."""
-    if tokenizer.is_alphabetic(text):
-        tokens = [("", "", word) for word in text.split()]  # several times faster than the pattern
-    else:
-        tokens = _TOKEN_PATTERN.findall(_BOLT_SIZE.sub(r"\1 x ", text) if "x" in text else text)
+    # Leading plain words need no pattern, and what follows them (", 500 g") repeats within a catalog.
+    sign = _FIRST_SIGN.search(text)
+    end = len(text) if sign is None else sign.start() if sign[0] == "," else text.rfind(" ", 0, sign.start()) + 1
+    tokens = [("", "", word) for word in text[:end].split()]
+    if sign is not None:
+        tokens += _scan(text[end:])
     terms: list[Term] = []
     sizes: list[Term] = []
     clause, first_part_end = "", 0
@@ -148,6 +151,12 @@ def _read_terms(text: str) -> list[Term]:
         first, rest = terms[:first_part_end], terms[first_part_end:]
         terms = [term for term in first if term[1] is not NAME] + rest + [term for term in first if term[1] is NAME]
     return terms + sizes
+
+
+@lru_cache(maxsize=4_096)
+def _scan(text: str) -> tuple[tuple[str, str, str], ...]:
+    """Split text into tokens of (piece count, sizes, word or sign), of which two are empty."""
+    return tuple(_TOKEN_PATTERN.findall(_BOLT_SIZE.sub(r"\1 x ", text)))
 
 
 @lru_cache(maxsize=16_384)

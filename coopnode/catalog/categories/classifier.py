@@ -24,12 +24,14 @@ _Match = tuple[CategoryPath, bool]
 """A category that a keyword names, and whether it does so only within the parent category."""
 _WORD = re.compile(r"[^\W\d_]+")
 _LIST_SEPARATOR = re.compile(r"[&,/+]| (?:and|und|et) ")
-_TITLE_DETAILS = re.compile(r"[,(|]| (?:[-–\d]|(?:for|with|without|in|fur|mit|ohne|aus|pour|avec|sans|en|au|aux|a) )")
+_TITLE_DETAILS = re.compile(
+    r"[,(|]| (?:[-–\d]|(?:for|with|without|type?|size|in|fur|mit|ohne|aus|pour|avec|sans|en|au|aux|a) )"
+)
 _ENDINGS = ("s", "es", "e", "n", "en", "x")
 _MIN_COMPOUND_PART = 4
 _VAGUE_LABELS = frozenset(
     {"accessories", "accessoires", "zubehor", "oils", "ole", "huiles", "water", "wasser", "eaux", "the", "son"}
-    | {"pots", "topfe", "bags", "sacs", "tops", "hosen", "rocke", "wasche", "locks", "fittings", "protection"}
+    | {"pots", "topfe", "bags", "sacs", "tops", "hosen", "rocke", "wasche", "locks", "protection"}
     | {"storage", "lager", "metals", "plastics", "sockets", "farben", "pates", "school", "spreads", "helmets"}
 )
 """Parts of labels that, like keywords marked with "~", mean something else outside their parent category."""
@@ -45,16 +47,18 @@ def classify_listing(
     path = classify_category(category, mappings)
     if path and path not in _get_branches():
         return path
-    words = _WORD.findall(_TITLE_DETAILS.split(fold_text(title), 1)[0])
-    if not words:
-        return path
-    if language.startswith("fr"):  # the noun comes first: "farine de blé"
-        phrases = [" ".join(words[:3]), words[0]]
-    else:  # only the last noun says what it is: a cheese grater is not cheese
-        phrases = [" ".join(words[-2:]), *(reversed(words) if path else words[-1:])]
-    for phrase in phrases:
-        if paths := _narrow((path,), phrase):
-            return _get_common_path(paths)
+    name = fold_text(title)
+    if details := _TITLE_DETAILS.search(name):
+        name = name[: details.start()]
+    words = name.split() if name.replace(" ", "").isalpha() else _WORD.findall(name)
+    is_french = language.startswith("fr")  # the noun comes first: "farine de blé"
+    phrase = " ".join(words[:3] if is_french else words[-2:])
+    if phrase in _get_keywords() and (match := _classify_phrase(path, phrase)):
+        return match
+    # Without a category to go by, only the head noun counts: a cheese grater is not cheese.
+    for word in words[:1] if is_french else reversed(words) if path else words[-1:]:
+        if (match := _classify_phrase(path, word)) is not None:
+            return match
     return path
 
 
@@ -72,8 +76,17 @@ def _follow_names(start: CategoryPath, names: tuple[str, ...]) -> CategoryPath:
     paths: tuple[CategoryPath, ...] = (start,)
     for name in names:
         parts = (_WORD.findall(part) for part in _LIST_SEPARATOR.split(fold_text(name)))
-        paths = _drop_parents([path for words in parts for path in _match_name(paths, words)]) or paths
+        matches = {path for words in parts for path in _match_name(paths, words)}
+        # "Clothing & shoes" is all of clothing, which includes shoes.
+        broadest = (path for path in matches if not any(path[:depth] in matches for depth in range(len(path))))
+        paths = tuple(broadest) or paths
     return _get_common_path(paths)
+
+
+@lru_cache(maxsize=16_384)
+def _classify_phrase(parent: CategoryPath, phrase: str) -> CategoryPath | None:
+    paths = _narrow((parent,), phrase)
+    return _get_common_path(paths) if paths else None
 
 
 def _match_name(parents: tuple[CategoryPath, ...], words: Sequence[str]) -> tuple[CategoryPath, ...]:
@@ -102,7 +115,6 @@ def _narrow(parents: tuple[CategoryPath, ...], phrase: str) -> tuple[CategoryPat
     )
 
 
-@lru_cache(maxsize=16_384)
 def _match_compound(word: str) -> Sequence[_Match]:
     """Match the longest known ending of a compound such as "Weizenmehl"."""
     keywords = _get_keywords()

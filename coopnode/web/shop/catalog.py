@@ -184,6 +184,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return _build_offer_context(tx, catalog, [listing, *alternatives], comparison) | {
                 "listing": listing,
                 "is_comparison": False,
+                "product_id": product_details.get_product_id(listing),
                 "note": "",
                 "via": "" if via is None else str(via),
             }

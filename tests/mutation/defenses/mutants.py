@@ -114,6 +114,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/catalog/product_details.py",
+        (
+            "if product_matching.is_worded_alike(profile, other)",
+            "if other",
+            "unit/web/shop/test_product_grouping.py::test_copied_gtin_neither_describes_nor_sells_the_product",
+        ),
+    ),
+    *_in_file(
         "coopnode/web/shop/json_ld.py",
         (
             "    shared = {name: value for name, value in first.items() if "

@@ -80,6 +80,7 @@ def test_custom_parameters_accept_any_value() -> None:
     parameters.check_parameter_value({}, "motto", "one member, one vote")
     parameters.check_parameter_value({}, "motto", 2**40)
     assert parameters.get_decision_class("motto") == "charter"
+    assert parameters.get_decision_class("category_food_cheese") == "ordinary"
 
 
 def test_quotas_are_number_decisions() -> None:
