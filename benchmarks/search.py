@@ -15,6 +15,7 @@ import tantivy
 
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.results import BenchmarkResult
+from coopnode.catalog.categories.classifier import classify_category
 from coopnode.catalog.models import SearchLocation, SearchQuery, SearchSort
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.index import SearchIndex
@@ -65,7 +66,7 @@ def build_query_mixes(
     """Return four query mixes: plain words, filters, other sort orders, and prefixes and typos."""
 
     def random_category() -> tuple[str, ...]:
-        return (rng.choice(generator.categories)[0],)
+        return classify_category(tuple(rng.choice(generator.categories)))[:1]
 
     location = SearchLocation(0, 0, 30_000)
     return {

@@ -60,7 +60,7 @@ class SearchQuery:
     text: str = ""
     """Words, "phrases", -exclusions, product codes and filters such as `color:red`. Any string is valid."""
     category: tuple[str, ...] = ()
-    """Category path from the root. Subcategories are included."""
+    """A path in the co-op's category tree. Subcategories are included."""
     brand: str = ""
     attributes: tuple[tuple[str, str], ...] = ()
     """(name, value) pairs."""
@@ -120,9 +120,12 @@ class ProductHit:
     offer_count: int
     """Number of offers of this product, including this one, regardless of the search text."""
     min_price_minor: int | None
-    """The lowest price among those offers."""
+    """The lowest price among those offers, and among the variants that `variant_count` counts."""
     score_components: tuple[ScoreComponent, ...] = ()
     """The components of `offer.score`, if requested. Seller components come last."""
+    variant_count: int = 1
+    """With `group_variants`, the number of the offer's variants that pass the filters, including itself."""
+    has_variant_in_stock: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +144,7 @@ class FacetCount:
     """The number of offers that would remain if a facet value were selected."""
 
     value: str
-    """The filter value. A category is a path joined by " > ", and a seller is a hex member ID."""
+    """The filter value. A category is a path joined by "/", and a seller is a hex member ID."""
     count: int
 
 

@@ -61,7 +61,7 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
 
     q: QueryText = ""
     category: Annotated[
-        str, Meta(max_length=300, description="Category path, from general to specific: Tools > Hammers.")
+        str, Meta(max_length=300, description="ID of a category from /api/v1/categories: hardware/handtools.")
     ] = ""
     brand: FilterText = ""
     seller: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="Member ID.")] = ""
@@ -80,7 +80,8 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
     grouping: Annotated[
         Literal["similar", "codes", "none"],
         describe_field(
-            "Product grouping. similar: equal codes or equivalent titles. codes: equal codes only. none: no grouping."
+            "Product grouping. similar: equal codes or equivalent titles. codes: equal codes only. none: no grouping,"
+            " not even of variants."
         ),
     ] = "similar"
     facets: Annotated[Flag, describe_field("0: skip facet counts.")] = 1
@@ -120,7 +121,8 @@ class ProductSchema(OfferSchema, frozen=True, kw_only=True):
         describe_field("How other offers were matched to this product; null if there is no basis for matching."),
     ]
     offer_count: Annotated[int, describe_field("Number of offers on this node, including this one.")]
-    lowest_price: Annotated[PriceSchema | None, describe_field("The lowest price among the offers.")]
+    variant_count: Annotated[int, describe_field("Number of this seller's variants that the result stands for.")] = 1
+    lowest_price: Annotated[PriceSchema | None, describe_field("The lowest price among the offers and variants.")]
     score_components: tuple[ScoreComponentSchema, ...]
 
 
@@ -196,12 +198,13 @@ class RelatedProductSchema(ApiResponse, frozen=True, kw_only=True):
 
 
 class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
-    """All offers for one product. Options, variants and similar products are empty in upstream results."""
+    """All offers for one product. Category, options, variants and similar products are empty in upstream results."""
 
     id: ProductId
     title: Annotated[str, describe_field("From the reference offer, without the options of a variant.")]
     offers: tuple[OfferSchema, ...]
     reference: Annotated[int, describe_field("Index in `offers` of the one that describes the product.")]
+    category: Annotated[str, describe_field("ID in the co-op's category tree; empty if there is none.")] = ""
     options: Annotated[tuple[VariantOptionSchema, ...], describe_field("Of the reference offer's variants.")] = ()
     variants: Annotated[
         tuple[RelatedProductSchema, ...], describe_field("The reference offer and its seller's other variants of it.")
@@ -212,3 +215,17 @@ class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
     coverage: CoverageSchema
     upstream: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
     note: Annotated[str, describe_field("Human-readable note on the data source.")]
+
+
+class CategorySchema(ApiResponse, frozen=True, kw_only=True):
+    """A category of the co-op's tree."""
+
+    id: Annotated[str, describe_field("The parent's ID, a slash and a name: food/baking.")]
+    labels: Annotated[dict[str, str], describe_field("The name by language: en, de and fr.")]
+    count: Annotated[int, describe_field("Number of offers on this node, including those in subcategories.")]
+
+
+class CategoryListResponse(ApiResponse, frozen=True, kw_only=True):
+    """The co-op's category tree, each category before its subcategories."""
+
+    categories: tuple[CategorySchema, ...]

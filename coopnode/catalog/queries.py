@@ -184,8 +184,7 @@ class CatalogReader:
     @cached_property
     def categories(self) -> CategoryTree:
         """The co-op's category tree."""
-        membership = self._context.membership
-        return build_tree({} if membership is None else membership.roster.policy)
+        return get_category_tree(self._context)
 
     def list_listing_categories(self, listing: Json) -> tuple[Category, ...]:
         """Return the co-op's categories that a listing is in, from the top down."""
@@ -474,6 +473,11 @@ class CatalogReader:
 
     def _compute_age_s(self, updated_at_ms: int) -> int:
         return max(0, (self._now_ms - updated_at_ms) // 1000)
+
+
+def get_category_tree(context: NodeContext) -> CategoryTree:
+    """Return the co-op's category tree, or the default one if there is no co-op yet."""
+    return build_tree({} if context.membership is None else context.membership.roster.policy)
 
 
 def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:

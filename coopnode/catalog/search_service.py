@@ -16,7 +16,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from coopnode.catalog import product_grouping, product_identity, product_matching, variants
+from coopnode.catalog import product_grouping, product_identity, product_matching
+from coopnode.catalog.categories.tree import CategoryTree
 from coopnode.catalog.models import (
     ListingHits,
     OfferComparison,
@@ -27,6 +28,7 @@ from coopnode.catalog.models import (
     SearchResults,
 )
 from coopnode.catalog.product_grouping import Listing
+from coopnode.catalog.queries import get_category_tree
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.seller_ranking_factors import SellerSignalsCache
@@ -39,6 +41,8 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
+MAX_VARIANTS = 250
+"""Further variants of a product are left out of its option picker."""
 _MAX_CANDIDATES = 30
 """Results of each search for equal and similar products that are compared."""
 
@@ -59,6 +63,8 @@ class SearchService:
             CorruptIndexError: The index files are unreadable.
         """
         results = self._indexer.index.search_products(query, self._build_ranking_context(tx, query))
+        if results.facets:
+            results = _drop_unknown_categories(results, get_category_tree(self._context))
         tx.catalogs.prefetch_listings((product.offer.member_id, product.offer.sku) for product in results.products)
         return (
             product_grouping.merge_products(results, query.grouping, partial(_get_identity, tx))
@@ -121,14 +127,22 @@ class SearchService:
         similar = product_grouping.select_similar(reference, listings[reference], candidates.values())
         return OfferComparison(reference, tuple(same), (*similar, *disputed)[: product_grouping.MAX_SIMILAR])
 
-    def list_variants(self, tx: Transaction, member_id: bytes, listing: Listing) -> list[str]:
+    def list_variants(self, member_id: bytes, listing: Listing) -> list[str]:
         """Return the SKUs in a listing's family of variants, which may include its own."""
         if "variant_of" not in listing:
             return []
-        text = variants.get_product_title(listing)
-        query = SearchQuery(text, seller=member_id, grouping=ProductGrouping.NONE, facets=False, limit=100)
-        offers = (product.offer for product in self.search(tx, query).products)
-        return [o.sku for o in offers if (_get_identity(tx, o) or {}).get("variant_of") == listing["variant_of"]]
+        family_id = product_identity.compute_family_id(member_id, listing["variant_of"])
+        return self._indexer.index.list_family(family_id, MAX_VARIANTS)
+
+    def count_by_category(self, tx: Transaction, tree: CategoryTree) -> dict[str, int]:
+        """Return the number of offers by category ID, including subcategories. Empty categories are left out."""
+        counts: dict[str, int] = {}
+        for category in tree:
+            if len(category.path) == 1 or "/".join(category.path[:-1]) in counts:
+                query = SearchQuery(category=category.path, grouping=ProductGrouping.NONE, facets=False, limit=0)
+                if total := self.search(tx, query).total:
+                    counts[category.id] = total
+        return counts
 
     def _find_candidates(self, tx: Transaction, listing: Listing) -> dict[int, tuple[ProductHit, Listing]]:
         """Search for products that may equal or resemble a listing, and return one offer of each by product ID."""
@@ -175,6 +189,17 @@ def get_seniority(context: NodeContext, member_id: bytes) -> int:
     """Return when a member was admitted, in milliseconds. Unknown members come last."""
     entry = None if context.membership is None else context.membership.roster.members.get(member_id)
     return sys.maxsize if entry is None else entry.since_ms
+
+
+def _drop_unknown_categories(results: SearchResults, tree: CategoryTree) -> SearchResults:
+    """Remove facet values for categories that the members have removed, or that a seller has made up."""
+    facets = (
+        replace(facet, counts=tuple(entry for entry in facet.counts if tree.get(tuple(entry.value.split("/")))))
+        if facet.name == "category"
+        else facet
+        for facet in results.facets
+    )
+    return replace(results, facets=tuple(facets))
 
 
 def _build_exclusions(tx: Transaction, context: NodeContext) -> RankingContext:

@@ -38,7 +38,8 @@ def split_title(listing: Listing) -> tuple[str, list[str]]:
 
 def get_product_title(listing: Listing) -> str:
     """Return a listing's title without the options that it spells out."""
-    return split_title(listing)[0]
+    title, names = split_title(listing)
+    return title.rsplit(" - ", 1)[0] if "variant_of" in listing and not names else title
 
 
 def get_value_sort_key(value: str) -> tuple[int, list[str | float]]:

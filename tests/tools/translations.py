@@ -70,6 +70,8 @@ ERROR_CONSTRUCTORS = (
 ERROR_SOURCES = (
     "coopnode/accounts",
     "coopnode/catalog/barcode_lookup.py",
+    "coopnode/catalog/categories/operations.py",
+    "coopnode/catalog/categories/tree.py",
     "coopnode/common/image_processing.py",
     "coopnode/common/money.py",
     "coopnode/common/config.py",

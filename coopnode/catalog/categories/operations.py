@@ -15,8 +15,9 @@ from coopnode.catalog.categories.rpc_schemas import (
     MapCategories,
     OwnCategory,
 )
-from coopnode.catalog.categories.tree import CategoryPath, CategoryTree, build_tree, parse_category_id
+from coopnode.catalog.categories.tree import CategoryPath, CategoryTree, parse_category_id
 from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.queries import get_category_tree
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.schemas import Json
@@ -33,7 +34,7 @@ MAX_OWN_CATEGORIES = 20_000
 
 def list_categories(tx: Transaction, context: NodeContext, request: ListCategories) -> CategoryOverview:
     """Return the co-op's tree and this member's own categories, including unpublished changes."""
-    tree, mappings = _get_tree(context), _load_own_mappings(tx, context)
+    tree, mappings = get_category_tree(context), _load_own_mappings(tx, context)
 
     def describe(path: CategoryPath) -> CoopCategory | None:
         ancestors = tree.list_ancestors(path)
@@ -54,7 +55,7 @@ def list_categories(tx: Transaction, context: NodeContext, request: ListCategori
 
 def map_categories(tx: Transaction, context: NodeContext, request: MapCategories) -> tuple[PublishResult, PostCommit]:
     """Publish the choices that differ from the current ones. Nothing is saved if one of them is invalid."""
-    tree, mappings = _get_tree(context), dict(_load_own_mappings(tx, context))
+    tree, mappings = get_category_tree(context), dict(_load_own_mappings(tx, context))
     known = {CATEGORY_SEPARATOR.join(path): path for path in _list_own_paths(tx) | mappings.keys()}
     rows: list[tuple[str, bytes, Json | None]] = []
     for name, category_id in request.choices.items():
@@ -84,10 +85,6 @@ def _check_target(tree: CategoryTree, path: CategoryPath) -> None:
             name=category_id,
             suggestion="".join(closest),
         )
-
-
-def _get_tree(context: NodeContext) -> CategoryTree:
-    return build_tree({} if context.membership is None else context.membership.roster.policy)
 
 
 def _load_own_mappings(tx: Transaction, context: NodeContext) -> CategoryMappings:

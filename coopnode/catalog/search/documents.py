@@ -17,6 +17,8 @@ import msgspec
 from msgspec import Meta
 
 from coopnode.catalog import product_identity, unit_prices
+from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings, classify_listing
+from coopnode.catalog.categories.tree import CategoryPath
 from coopnode.catalog.search import ranking, title_terms, tokenizer
 from coopnode.catalog.search.measures import parse_measure
 from coopnode.common.units import BaseAmount, BaseUnit
@@ -38,7 +40,7 @@ CHECKPOINT = "checkpoint"
 CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
 
 SELLER_BITS = 24
-CATEGORY_SEPARATOR = " > "
+CATEGORY_SEPARATOR = "/"
 BUCKET_COUNT = 256
 """Listings are divided into this many buckets by listing hash, so that large result sets can be sampled."""
 PRICE_BOUNDS = tuple(step * 10**power for power in range(2, 8) for step in (1, 2, 5))
@@ -95,8 +97,12 @@ _decode_listing = msgspec.msgpack.Decoder(SearchableListing).decode
 _encode_document = msgspec.json.Encoder().encode
 
 
-def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> str:
+def build_document(
+    member_id: bytes, seller: str, key: bytes, value: bytes, mappings: CategoryMappings = NO_MAPPINGS
+) -> str:
     """Return the JSON index document for an encoded listing. *seller* is the member ID in hex.
+
+    *mappings* are the seller's choices of co-op categories.
 
     Raises ValueError if the value cannot be decoded. A listing that breaks other rules may be indexed, but is filtered
     out when it is shown.
@@ -114,6 +120,9 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
         if language in title_terms.COMPOUNDING_LANGUAGES:
             document.suffixes = document.title[::-1]
     _add_descriptions(document, listing, key)
+    if path := classify_listing(listing.category, listing.title, language, mappings):
+        document.category, category_terms = _analyze_coop_category(path)
+        document.terms += category_terms
     amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
     if listing.price_minor is not None:
         _add_prices(document, listing, listing.price_minor, amount)
@@ -125,6 +134,7 @@ def build_document(member_id: bytes, seller: str, key: bytes, value: bytes) -> s
     document.product = product_id or listing_hash
     if listing.variant_of:
         document.family = product_identity.compute_family_id(member_id, listing.variant_of)
+        document.terms += " " + family_term(document.family)
     return _encode_document(document).decode()
 
 
@@ -145,8 +155,7 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing, key: 
         words, term = _analyze_brand(listing.brand)
         label, terms, document.brand = label + words, terms + term, listing.brand
     if listing.category:
-        document.category, words, term = _analyze_category(listing.category)
-        label, terms = label + words, terms + term
+        label += _analyze_category(listing.category)
     if listing.tags:
         label += _analyze_tags(listing.tags)
     document.label, document.text, document.terms = label, tokenizer.fold_text(text), terms
@@ -204,6 +213,11 @@ def product_term(product_id: int) -> str:
     """Return the index term that selects all offers of a product. It may select other pack sizes of a GTIN too."""
     gtin = product_identity.extract_gtin(product_id)
     return f"g{product_id:x}" if gtin is None else gtin_term(gtin)
+
+
+def family_term(family_id: int) -> str:
+    """Return the index term that selects all variants of a seller's product."""
+    return f"f{family_id:x}"
 
 
 def brand_term(brand: str) -> str:
@@ -270,7 +284,13 @@ def _analyze_tags(tags: tuple[str, ...]) -> str:
 
 
 @lru_cache(maxsize=4_096)
-def _analyze_category(path: tuple[str, ...]) -> tuple[str, str, str]:
-    """Return a category's display name, its words, and filter terms for it and all its ancestors."""
+def _analyze_category(path: tuple[str, ...]) -> str:
+    """Return the words of a seller's own category."""
+    return _join_tokens(", ".join(path))
+
+
+@lru_cache(maxsize=1_024)
+def _analyze_coop_category(path: CategoryPath) -> tuple[str, str]:
+    """Return the ID of one of the co-op's categories, and filter terms for it and all its ancestors."""
     terms = "".join(" " + category_term(path[:depth]) for depth in range(1, len(path) + 1))
-    return CATEGORY_SEPARATOR.join(path), _join_tokens(", ".join(path)), terms
+    return CATEGORY_SEPARATOR.join(path), terms

@@ -32,7 +32,17 @@ from coopnode.catalog.models import (
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.search import documents, engine, facets, filters, query_parser, ranking
 from coopnode.catalog.search.cursor import SearchCursor
-from coopnode.catalog.search.documents import BREVITY, KEY, LISTING_HASH, PRICE, PRODUCT, SELLER, TERMS, UNIT_PRICE
+from coopnode.catalog.search.documents import (
+    BREVITY,
+    FAMILY,
+    KEY,
+    LISTING_HASH,
+    PRICE,
+    PRODUCT,
+    SELLER,
+    TERMS,
+    UNIT_PRICE,
+)
 from coopnode.catalog.search.engine import with_score
 from coopnode.catalog.search.ranking import SCORE_SCALE, ScoreComponent
 from coopnode.catalog.search.ranking_context import RankingContext, SellerSignals
@@ -217,12 +227,12 @@ class SearchExecutor:
         best_hits, is_in_stock = self._iter_best_hits(hits), self._context.is_in_stock
         # Without a stock filter, the first batch fills the page.
         while batch := list(islice(best_hits, self._limit)):
-            offers_by_product = self._fetch_offers(batch)
+            offers_by_product, variants_by_family = self._fetch_offers(batch), self._fetch_variants(batch)
             for hit in batch:
                 offers = offers_by_product.get(self._get_group_id(hit), ())
                 if self._search.in_stock and not any(map(is_in_stock, (hit.listing_hash, *dict(offers)))):
                     continue
-                products.append(self._build_product(hit, offers))
+                products.append(self._build_product(hit, offers, variants_by_family.get(hit.family_id or 0, ())))
                 if len(products) == self._limit:
                     is_last = hit is batch[-1] and next(best_hits, None) is None
                     return tuple(products), None if is_last else hit
@@ -234,16 +244,17 @@ class SearchExecutor:
         families: set[int] = set()
         search, after = self._search, None if self._cursor is None else self._cursor.key
         for hit in hits:
+            group_id = self._get_group_id(hit)
+            if group_id in products:
+                continue
             if hit.family_id is not None and search.group_variants:
-                # A skipped variant does not count as shown, or a seller could hide the products of others with it.
+                # A skipped variant does not count as shown, or a seller could hide a whole family by copying its GTIN.
                 if hit.family_id in families or (search.in_stock and not self._context.is_in_stock(hit.listing_hash)):
                     continue
                 families.add(hit.family_id)
-            group_id = self._get_group_id(hit)
-            if group_id not in products:
-                products.add(group_id)
-                if after is None or hit.key > after:
-                    yield hit
+            products.add(group_id)
+            if after is None or hit.key > after:
+                yield hit
 
     def _get_group_id(self, hit: RankedHit) -> int:
         """Return the ID that groups a hit in the results: its product ID, or its listing hash if it stands alone."""
@@ -258,15 +269,21 @@ class SearchExecutor:
     def _fetch_offers(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the offers of the hits' products that pass the filters, whether or not they match the text."""
         terms = [documents.product_term(hit.product_id) for hit in hits if self._get_group_id(hit) != hit.listing_hash]
+        return self._fetch_by_column(PRODUCT, terms)
+
+    def _fetch_variants(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
+        """Return the variants of the hits that pass the filters, by family ID."""
+        terms = [documents.family_term(hit.family_id) for hit in hits if hit.family_id is not None]
+        return self._fetch_by_column(FAMILY, terms if self._search.group_variants else [])
+
+    def _fetch_by_column(self, column: str, terms: list[str]) -> Mapping[int, _Offers]:
         offers = defaultdict(list)
         if terms:
             query = self._filter(with_score(engine.match_terms(TERMS, terms), 0))
             addresses = [address for _, address in self._searcher.search(query, _MAX_PAGE_OFFERS, count=False).hits]
-            columns: Any = (
-                self._searcher.fast_field_values(name, addresses) for name in (PRODUCT, LISTING_HASH, PRICE)
-            )
-            for product_id, listing_hash, price in zip(*columns, strict=True):
-                offers[product_id].append((listing_hash, price))
+            columns: Any = (self._searcher.fast_field_values(name, addresses) for name in (column, LISTING_HASH, PRICE))
+            for group_id, listing_hash, price in zip(*columns, strict=True):
+                offers[group_id].append((listing_hash, price))
         return offers
 
     def _build_offer(self, hit: RankedHit) -> OfferHit:
@@ -276,14 +293,16 @@ class SearchExecutor:
         score = -hit.sort_value if self._search.sort is SearchSort.RELEVANCE else 0
         return OfferHit(member_id, key[MEMBER_ID_BYTES:].decode(), score, None if seller is None else seller.distance_m)
 
-    def _build_product(self, hit: RankedHit, offers: _Offers) -> ProductHit:
+    def _build_product(self, hit: RankedHit, offers: _Offers, variants: _Offers) -> ProductHit:
         is_grouped = self._get_group_id(hit) != hit.listing_hash
         return ProductHit(
             self._build_offer(hit),
             hit.product_id,
             product_identity.get_match_kind(hit.product_id) if is_grouped else None,
             len(offers) or 1,
-            min([price for _, price in offers if price is not None], default=None),
+            min([price for _, price in (*offers, *variants) if price is not None], default=None),
+            variant_count=len(variants) or 1,
+            has_variant_in_stock=any(self._context.is_in_stock(listing_hash) for listing_hash, _ in variants),
         )
 
     def _explain(self, products: Sequence[ProductHit], level: int) -> tuple[ProductHit, ...]:

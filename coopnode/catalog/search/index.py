@@ -19,6 +19,7 @@ from typing import Any, TypeVar
 import tantivy
 from tantivy import Document, Query
 
+from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.catalog.models import ListingHit, ListingHits, OfferHit, SearchQuery, SearchResults
 from coopnode.catalog.search import documents as search_documents
 from coopnode.catalog.search import engine, suggestions
@@ -30,7 +31,7 @@ from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "5"
+INDEX_FORMAT = "6"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000
@@ -75,7 +76,14 @@ class SearchIndex:
         """Number of segments searched. Tantivy merges them in the background and `refresh` picks up the result."""
         return int(self._index.searcher().num_segments)
 
-    def add_listings(self, member_id: bytes, records: Iterable[tuple[bytes, bytes]], *, is_new: bool) -> int:
+    def add_listings(
+        self,
+        member_id: bytes,
+        records: Iterable[tuple[bytes, bytes]],
+        *,
+        is_new: bool,
+        mappings: CategoryMappings = NO_MAPPINGS,
+    ) -> int:
         """Index a member's listings, given as (key, encoded value), and return the number of malformed ones.
 
         The caller need not validate the listings. Set *is_new* only if none of them is in the index yet; it saves time
@@ -87,7 +95,7 @@ class SearchIndex:
         documents: list[tuple[bytes, str]] = []
         for key, value in records:
             try:
-                documents.append((key, search_documents.build_document(member_id, seller, key, value)))
+                documents.append((key, search_documents.build_document(member_id, seller, key, value, mappings)))
             except ValueError:
                 documents.append((key, ""))
                 malformed_count += 1
@@ -172,6 +180,16 @@ class SearchIndex:
     ) -> tuple[OfferHit, ...]:
         """Return all offers of the product with this ID."""
         return self._run_guarded(lambda words: SearchExecutor(words, search, ranking_context).find_offers(product_id))
+
+    def list_family(self, family_id: int, limit: int) -> list[str]:
+        """Return the SKUs of up to *limit* variants of one product. Raises CorruptIndexError."""
+
+        def run_search(vocabulary: Vocabulary) -> list[str]:
+            query = engine.match_term(TERMS, search_documents.family_term(family_id))
+            hits = vocabulary.searcher.search(query, limit, count=False).hits
+            return [bytes(vocabulary.searcher.doc(address)[KEY][0])[MEMBER_ID_BYTES:].decode() for _, address in hits]
+
+        return self._run_guarded(run_search)
 
     def suggest(self, text: str, limit: int, ranking_context: RankingContext) -> list[str]:
         """Return up to *limit* completions of a search text, each of which has results. Raises CorruptIndexError."""

@@ -20,6 +20,7 @@ from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
 
+from coopnode.catalog.categories.mappings import load_mappings
 from coopnode.catalog.models import ListingHits
 from coopnode.catalog.search.documents import hash_listing
 from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
@@ -27,7 +28,7 @@ from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, run_steps
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
+from coopnode.protocol.catalog.records import CATEGORY, LISTING, PROFILE, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Database, Transaction
 from coopnode.storage.trie.collections import CollectionChanges
@@ -50,6 +51,8 @@ REINDEX_BATCH_SIZE = 500
 """Listings reindexed per step. Other writers wait for each step."""
 MIN_DEFERRED_CHUNKS = 16
 """A change to this many storage chunks, and to most of a catalog, is indexed in steps so that orders need not wait."""
+MAX_REMAP_TIME_SHARE = 0.1
+"""Maximum share of time spent reindexing one catalog for new category mappings, which cost its seller one record."""
 STOCK_SNAPSHOT_INTERVAL_S = 300.0
 """How often stock snapshots are saved for the next start."""
 _DONE = object()
@@ -81,6 +84,9 @@ class SearchIndexer:
         """Latest change seen by a reindex of each catalog. Such a change may be indexed before it is submitted."""
         self._deferred: dict[StreamId, int] = {}
         """Catalogs that wait to be reindexed in steps, with the change that required it."""
+        self._remapped: dict[StreamId, int] = {}
+        """Catalogs to reindex for new category mappings, with the checkpoint before the first such change."""
+        self._remap_due_s: dict[StreamId, float] = {}
         self._seq = self._searchable_seq = self.index.checkpoint
         self._complete_seq: int | None = self.index.checkpoint
         """While catching up, the sequence number up to which the index has no gaps; otherwise None."""
@@ -161,9 +167,18 @@ class SearchIndexer:
             await asyncio.sleep(
                 min(max(COMMIT_DELAY_S, self._commit_duration_s * (1 / MAX_COMMIT_TIME_SHARE - 1)), 2.0)
             )
+            await self._apply_category_mappings()
             started_s = asyncio.get_running_loop().time()
             await self._run_on_writer(self._commit)
             self._commit_duration_s = asyncio.get_running_loop().time() - started_s
+
+    async def _apply_category_mappings(self) -> None:
+        """Reindex the catalogs whose category mappings have changed, unless that was done too recently."""
+        get_time_s = asyncio.get_running_loop().time
+        for stream in list(self._remapped):
+            if (started_s := get_time_s()) >= self._remap_due_s.get(stream, 0):
+                await self._run_steps(self._remap_steps(stream))
+                self._remap_due_s[stream] = started_s + (get_time_s() - started_s) / MAX_REMAP_TIME_SHARE
 
     def _reopen_index(self) -> None:
         """Reopen the index at its last commit, or empty if it is corrupt. Missing listings are reindexed later."""
@@ -177,6 +192,11 @@ class SearchIndexer:
     async def _wait_for_changes(self) -> None:
         """Wait for listing changes. While idle, refresh the index or save how far indexing has progressed."""
         assert self._run_on_writer is not None
+        if self._remapped:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(REFRESH_DELAYS_S[0]):
+                    await self._dirty.wait()
+            return
         for seconds in chain(REFRESH_DELAYS_S, repeat(REFRESH_DELAYS_S[-1])):
             try:
                 # Not wait_for: before Python 3.12 it swallows a cancellation that coincides with a change.
@@ -290,9 +310,18 @@ class SearchIndexer:
             self._index_rows(stream, rows.items(), is_new=self._change_counts[stream] == change_count)
             yield
 
+    def _remap_steps(self, stream: StreamId) -> WorkSteps:
+        # Until this is done, commits must not move the checkpoint past the change, or a crash would lose it.
+        self._complete_seq = self._remapped.pop(stream)
+        yield from self._reindex_steps(stream)
+        self._complete_seq = None
+
     def _apply_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges], seq: int) -> None:
         if stream.number == STREAM_PUBLIC:
             self._stock_indexer.apply_change(stream, changed.get(STOCK), profile_changed=PROFILE in changed, seq=seq)
+        if stream.number == STREAM_PUBLIC and CATEGORY in changed:
+            self._remapped.setdefault(stream, self.index.checkpoint)
+            self._dirty.set()
         self._apply_listing_change(stream, changed.get(LISTING, CollectionChanges()), seq)
 
     def _apply_listing_change(self, stream: StreamId, changed: CollectionChanges, seq: int) -> None:
@@ -365,7 +394,8 @@ class SearchIndexer:
         return not pending
 
     def _index_rows(self, stream: StreamId, rows: RecordRows, *, is_new: bool) -> None:
-        self.rejected_count += self.index.add_listings(stream.member_id, rows, is_new=is_new)
+        mappings = self._database.read(load_mappings, stream.member_id)
+        self.rejected_count += self.index.add_listings(stream.member_id, rows, is_new=is_new, mappings=mappings)
 
     def _commit(self) -> None:
         if self._deferred:  # Other changes become searchable, but the checkpoint must stay before the deferred ones.
@@ -373,7 +403,9 @@ class SearchIndexer:
             return
         self._dirty.clear()
         if self._seq > self.index.checkpoint:
-            complete_seq = self._seq if self._complete_seq is None else self._complete_seq
+            complete_seq = min(
+                [self._seq if self._complete_seq is None else self._complete_seq, *self._remapped.values()]
+            )
             self.index.commit(self.index.checkpoint if self._is_broken else complete_seq)
         self._searchable_seq = self._seq
 

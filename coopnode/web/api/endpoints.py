@@ -178,6 +178,13 @@ PRODUCT = ApiEndpoint(
     requires_coop=False,
     can_return_404=True,
 )
+CATEGORIES = ApiEndpoint(
+    "categories",
+    "/api/v1/categories",
+    "List the co-op's categories.",
+    product_api_schemas.CategoryListResponse,
+    requires_coop=False,
+)
 PROVED_PRODUCTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_products",
     "/api/v1/proved/products",

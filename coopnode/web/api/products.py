@@ -13,6 +13,7 @@ import msgspec
 from aiohttp import web
 
 from coopnode.catalog import product_details, variants
+from coopnode.catalog.categories.tree import LANGUAGES, parse_category_id
 from coopnode.catalog.models import (
     OfferComparison,
     OfferHit,
@@ -29,7 +30,6 @@ from coopnode.catalog.product_api_schemas import (
     SuggestionRequest,
 )
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.lazy_imports import lazy_imports
@@ -122,6 +122,25 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             cacheable=True,
         )
 
+    async def list_categories(request: web.Request) -> web.Response:
+        """Return the co-op's category tree."""
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            counts = get_search_service().count_by_category(tx, catalog.categories)
+            categories = [
+                {
+                    "id": category.id,
+                    "labels": {language: category.get_label(language) for language in LANGUAGES},
+                    "count": counts.get(category.id, 0),
+                }
+                for category in catalog.categories
+            ]
+            return {"categories": categories}
+
+        return await respond_from_snapshot(
+            node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
+        )
+
     def to_json_ld(value: Json) -> Json:
         return json_ld.build_product([offer["listing"] for offer in value["offers"]], get_site_url(node))
 
@@ -150,6 +169,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield from bind_operation(endpoints.PRODUCTS, search_products)
     yield from bind_operation(endpoints.SUGGESTIONS, suggest_texts)
     yield from bind_operation(endpoints.PRODUCT, get_product)
+    yield from bind_operation(endpoints.CATEGORIES, list_categories)
 
 
 def parse_product_id(request: web.Request) -> int:
@@ -166,7 +186,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
     """Convert request parameters to a search query."""
     return SearchQuery(
         text=params.q,
-        category=tuple(params.category.split(CATEGORY_SEPARATOR)) if params.category else (),
+        category=parse_category_id(params.category),
         brand=params.brand,
         seller=bytes.fromhex(params.seller) if params.seller else None,
         language=params.language,
@@ -237,6 +257,7 @@ def _format_comparison(
         "title": variants.get_product_title(listing),
         "offers": list(rows.values()),
         "reference": list(rows).index(reference),
+        "category": "".join(category.id for category in catalog.list_listing_categories(listing)[-1:]),
         "options": msgspec.to_builtins(variants.build_options(listing, family)),
         "variants": list(map(_format_related, family)),
         "similar": list(map(_format_related, filter(None, similar))),
@@ -261,6 +282,7 @@ def _format_product(product: ProductHit, currency: str) -> Json:
         "id": str(product.product_id),
         "matched_by": None if product.match_kind is None else product.match_kind.name.lower(),
         "offer_count": product.offer_count,
+        "variant_count": product.variant_count,
         "lowest_price": lowest,
         "score_components": [
             {"name": component.name, "score": component.score, "text": component.text}

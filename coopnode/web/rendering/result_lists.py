@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from markupsafe import Markup, escape
 
+from coopnode.catalog.variants import is_sold_out
 from coopnode.common.i18n import _, format_integer, ngettext
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
@@ -79,7 +80,10 @@ def _render_card(item: Json, image: str, rank: int, single_seller: bool) -> str:
     if offer_count > 1:
         comparison = ngettext("Compare {number} offer", "Compare {number} offers", offer_count)
         parts.append(f'<p class="offers">{_escape(comparison)}</p>')
-    elif item["stock"] and not item["stock"][0]["available"]:
+    if (variant_count := item.get("variant_count", 1)) > 1:
+        options = ngettext("{number} variant", "{number} variants", variant_count)
+        parts.append(f'<p class="offers">{_escape(options)}</p>')
+    if offer_count == 1 and is_sold_out(item) and not item.get("has_variant_in_stock"):
         parts.append(f'<p class="status flag">{_escape(_("sold out"))}</p>')
     if filters.is_stale(item["age_s"]):
         age = _("Updated {ago}", ago=filters.format_age(item["age_s"]))
@@ -93,7 +97,11 @@ def _render_price(item: Json) -> str:
     price, lowest_minor = item["price"], item["lowest_price_minor"]
     if not price:
         return f'<span class="price none">{_escape(_("Price on request"))}</span>'
-    if item["offer_count"] > 1 and lowest_minor is not None and lowest_minor < price["minor"]:
+    if (
+        item["offer_count"] + item.get("variant_count", 1) > 2
+        and lowest_minor is not None
+        and lowest_minor < price["minor"]
+    ):
         lowest = _("from {price}", price=format_money(lowest_minor, price["currency"]))
         return f'<span class="price">{_escape(lowest)}</span>'
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'

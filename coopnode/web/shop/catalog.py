@@ -5,7 +5,7 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from functools import cache, partial
 from urllib.parse import urlencode
 
@@ -13,7 +13,6 @@ from aiohttp import web
 
 from coopnode.catalog import product_details, shipping_terms, variants
 from coopnode.catalog.models import (
-    FacetCount,
     OfferComparison,
     OfferHit,
     ProductGrouping,
@@ -23,7 +22,7 @@ from coopnode.catalog.models import (
     SearchResults,
 )
 from coopnode.catalog.product_api_schemas import OfferFilterRequest
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogCache, CatalogReader, get_category_tree
 from coopnode.catalog.search_service import SearchService
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
@@ -42,6 +41,7 @@ from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services import search_forwarding
 from coopnode.web.services.locations import look_up_location
+from coopnode.web.shop.categories import list_result_categories, to_link
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
 PRODUCTS_PER_PAGE = 20
@@ -68,8 +68,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "total": featured.total,
                 "listing_count": sum(member["listings"] for member in members),
                 "categories": [
-                    (category, _find_pictured_listing(get_search_service(), tx, catalog, category.value))
-                    for category in get_category_counts(featured)[:HOME_CATEGORIES]
+                    (category, _find_pictured_listing(get_search_service(), tx, catalog, category.id))
+                    for category in list_result_categories(catalog.categories, featured)[:HOME_CATEGORIES]
                 ],
                 "featured": format_products(catalog, featured),
                 "members": members[:HOME_MEMBERS],
@@ -80,7 +80,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
     async def show_search(request: web.Request) -> web.Response:
         catalog_api.parse_search_text(request)
-        params = SearchParams(request.query)
+        tree, category_id = get_category_tree(node.context), request.match_info.get("category")
+        if category_id is not None and tree.get(tuple(category_id.split("/"))) is None:
+            raise NotFoundError("This category does not exist.")
+        params = SearchParams({**request.query, "category": category_id} if category_id else request.query, tree)
         # The buyer's location is never sent to another node, so searches with one use local data.
         local_only = catalog_api.is_local_only(request) or bool(params.near)
         remote_request = search_forwarding.to_products_request(params.to_query(PRODUCTS_PER_PAGE))
@@ -108,6 +111,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             return {
                 "search": params,
                 "results": results,
+                "subcategories": list_result_categories(tree, results) if params.is_category_page else (),
                 "products": format_products(catalog, results, params.near if near else ""),
                 "active_filters": params.get_active_filters(get_name, results.currency),
                 "filter_groups": params.get_filter_groups(results, get_name),
@@ -119,7 +123,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "note": listing_service.get_partial_replica_note(node, catalog),
                 "categories": ()
                 if results.products
-                else get_category_counts(get_search_service().search(tx, SearchQuery(limit=1))),
+                else list_result_categories(catalog.categories, get_search_service().search(tx, SearchQuery(limit=1))),
             }
 
         return await render_page(node, catalog_cache, request, "shop/search.html", build, cacheable=True)
@@ -183,6 +187,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             alternatives = _load_alternatives(catalog, comparison, listing["member"])
             return _build_offer_context(tx, catalog, [listing, *alternatives], comparison) | {
                 "listing": listing,
+                "breadcrumbs": list(map(to_link, catalog.list_listing_categories(listing))),
                 "is_comparison": False,
                 "product_id": product_details.get_product_id(listing),
                 "note": "",
@@ -200,6 +205,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         offers.sort(key=lambda offer: offer != featured)
         return _build_offer_context(tx, catalog, offers, comparison) | {
             "listing": reference,
+            "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
             "is_comparison": True,
             "via": "",
         }
@@ -246,6 +252,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
     return [
         web.get("/", show_home),
+        web.get("/category/{category:.+}", show_search),
         web.get("/product/{product_id}", show_product),
         web.get("/listing/{member}/{sku:.*}", show_listing),
     ]
@@ -284,12 +291,10 @@ def get_seller_showcase(
     """Return a sample of a member's products, and their categories."""
     query = SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, group_variants=True, limit=limit)
     results = search_service.search(tx, query)
-    return {"products": format_products(catalog, results), "categories": get_category_counts(results)}
-
-
-def get_category_counts(results: SearchResults) -> Sequence[FacetCount]:
-    """Return the number of offers per category, largest first."""
-    return next((facet.counts for facet in results.facets if facet.name == "category"), ())
+    return {
+        "products": format_products(catalog, results),
+        "categories": list_result_categories(catalog.categories, results),
+    }
 
 
 def format_products(catalog: CatalogReader, results: SearchResults, near: str = "") -> list[Json]:
@@ -309,8 +314,10 @@ def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: 
             cards.append(
                 listing
                 | {
-                    "title": variants.get_product_title(listing),
+                    "title": variants.get_product_title(listing) if product.variant_count > 1 else listing["title"],
                     "offer_count": product.offer_count,
+                    "variant_count": product.variant_count,
+                    "has_variant_in_stock": product.has_variant_in_stock,
                     # The page must show what the card did, whatever other sellers write about the product.
                     "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
                     "lowest_price_minor": product.min_price_minor,
@@ -338,7 +345,6 @@ def _build_forwarded_context(params: SearchParams, forwarded: Json, _tx: Transac
     cards = [
         catalog.personalize(product["listing"])
         | {
-            "title": variants.get_product_title(product["listing"]),
             "offer_count": product["offer_count"],
             "path": f"/product/{product['id']}",
             "lowest_price_minor": None if product["lowest_price"] is None else product["lowest_price"]["minor"],

@@ -11,14 +11,15 @@ from dataclasses import dataclass
 from functools import lru_cache
 from urllib.parse import quote_plus, urlencode
 
+from coopnode.catalog.categories.tree import CategoryTree, parse_category_id
 from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, SearchResults, SearchSort
 from coopnode.catalog.places import geocoding
-from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
 from coopnode.common.money import format_money
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.web.rendering import filters
+from coopnode.web.shop.categories import CategoryLink, to_link
 
 SEARCH_PARAMS = ("q", "category", "brand", "seller", "price", "stock", "criterion", "near", "within", "sort")
 """Supported parameters, in the order they appear in URLs."""
@@ -53,10 +54,11 @@ class FilterGroup:
 class SearchParams:
     """The search described by a URL's query string."""
 
-    def __init__(self, query: Mapping[str, str]) -> None:
+    def __init__(self, query: Mapping[str, str], tree: CategoryTree) -> None:
         """Parse a query string. Raises InvalidInputError if it is invalid."""
         self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
         self.cursor = query.get("cursor", "")
+        self._tree, self._category = tree, parse_category_id(self._params.get("category", ANY))
         self.explain = query.get("explain") == "1"
         if self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM):
             raise _invalid_url_error()
@@ -65,6 +67,16 @@ class SearchParams:
     def text(self) -> str:
         """The search text."""
         return self._params.get("q", "")
+
+    @property
+    def breadcrumbs(self) -> list[CategoryLink]:
+        """The selected category and those above it, from the top down."""
+        return list(map(to_link, self._tree.list_ancestors(self._category)))
+
+    @property
+    def is_category_page(self) -> bool:
+        """Whether this browses a category, rather than searching in it."""
+        return not self.text and self._tree.get(self._category) is not None
 
     @property
     def near(self) -> str:
@@ -86,10 +98,9 @@ class SearchParams:
             member_id = bytes.fromhex(seller) if seller else None
         except ValueError:
             raise _invalid_url_error() from None
-        category = tuple(get_param("category", ANY).split(CATEGORY_SEPARATOR)) if "category" in self._params else ()
         return SearchQuery(
             text=self.text,
-            category=category,
+            category=self._category,
             brand=get_param("brand", ANY),
             seller=member_id,
             price_from=low,
@@ -130,7 +141,7 @@ class SearchParams:
                 self.path(**dict.fromkeys(_DEPENDENT_PARAMS.get(name, (name,)), ANY)),
             )
             for name, value in self._params.items()
-            if name not in ("q", "sort")
+            if name not in ("q", "sort") and not (name == "category" and self.is_category_page)
         ]
 
     def get_filter_groups(self, results: SearchResults, get_name: Callable[[str], str]) -> list[FilterGroup]:
@@ -184,9 +195,8 @@ class SearchParams:
         }
         return FilterGroup(facet.name, titles[facet.name], choices)
 
-    @staticmethod
     def _format_label(
-        name: str, value: str, get_name: Callable[[str], str], currency: str, *, short: bool = False
+        self, name: str, value: str, get_name: Callable[[str], str], currency: str, *, short: bool = False
     ) -> str:
         if name == "near":
             if geocoding.parse_coordinates(value):
@@ -200,11 +210,10 @@ class SearchParams:
             return _("In stock")
         if name == "price":
             return _format_price_range(*_parse_price_range(value), currency)
-        return (
-            value.split(CATEGORY_SEPARATOR)[-1]
-            if name == "category" and short
-            else value.replace(CATEGORY_SEPARATOR, " › ")
-        )
+        if name == "category":
+            labels = [to_link(category).label for category in self._tree.list_ancestors(parse_category_id(value))]
+            return " › ".join(labels[-1:] if short else labels) or value
+        return value
 
 
 def is_member_id(text: str) -> bool:

@@ -13,12 +13,14 @@ from xml.sax.saxutils import escape
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import get_site_url, require_coop
+from coopnode.web.shop.categories import get_category_path
 from coopnode.web.shop.json_ld import get_listing_url
 
 MAX_URLS_PER_SHARD = 40_000
@@ -68,16 +70,17 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         )
 
     async def get_pages_sitemap(_: web.Request) -> web.Response:
-        """Return the sitemap of the co-op's pages and member profiles."""
+        """Return the sitemap of the co-op's pages, its categories that have products, and member profiles."""
         require_coop(node)
-        ids = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_member_ids())
-        return _xml_response(
-            "urlset",
-            [
-                _format_url_entry(get_site_url(node) + path)
-                for path in (*STATIC_PAGES, *(f"/members/{member_id.hex()}" for member_id in ids))
-            ],
-        )
+
+        def list_paths(tx: Transaction) -> list[str]:
+            catalog = CatalogReader(tx, node.context, cache)
+            categories = SearchService(node.indexer, node.context).count_by_category(tx, catalog.categories)
+            members = (f"/members/{member_id.hex()}" for member_id in catalog.list_member_ids())
+            return [*STATIC_PAGES, *map(get_category_path, categories), *members]
+
+        paths = await node.read(list_paths)
+        return _xml_response("urlset", [_format_url_entry(get_site_url(node) + path) for path in paths])
 
     async def get_listings_sitemap(request: web.Request) -> web.Response:
         """Return one of the sitemap files that list a member's listing URLs."""

@@ -15,9 +15,9 @@ from urllib.parse import quote
 from aiohttp import web
 
 from coopnode.catalog import shipping_terms
+from coopnode.catalog.categories.tree import parse_category_id
 from coopnode.catalog.models import ProductGrouping, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
@@ -34,7 +34,8 @@ from coopnode.web.api import catalog
 from coopnode.web.rendering import colors
 from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.shop.catalog import format_products, get_category_counts
+from coopnode.web.shop.catalog import format_products
+from coopnode.web.shop.categories import list_result_categories, to_link
 
 LISTINGS_PER_PAGE = 24
 _THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")
@@ -70,7 +71,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, dict)
             query = SearchQuery(
                 text,
-                category=tuple(category.split(CATEGORY_SEPARATOR)) if category else (),
+                category=parse_category_id(category),
                 seller=member_id,
                 grouping=ProductGrouping.NONE,
                 group_variants=True,
@@ -87,10 +88,14 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "via": str(StorefrontReferral(member_id, name)),
                 "search_text": text,
                 "category": category,
-                "categories": get_category_counts(
+                "category_label": " › ".join(
+                    to_link(ancestor).label for ancestor in catalog.categories.list_ancestors(query.category)
+                ),
+                "categories": list_result_categories(
+                    catalog.categories,
                     get_search_service().search(
                         tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=1)
-                    )
+                    ),
                 ),
                 "sections": [] if text or category else [section for section in sections if not section.relation],
                 "bundle_totals": {section.key: _get_bundle_totals(section) for section in sections},

@@ -32,7 +32,7 @@ from coopnode.web.workers import ipc
 log = logging.getLogger(__name__)
 WORKER_ROUTES = frozenset(
     (
-        *("/", "/product/{product_id}", "/listing/{member}/{sku}"),
+        *("/", "/category/{category}", "/api/v1/categories", "/product/{product_id}", "/listing/{member}/{sku}"),
         *("/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
         "/api/v1/suggestions",
     )

@@ -120,8 +120,8 @@ def test_query_is_relaxed_when_no_listing_has_all_words(shops: SearchHarness) ->
     ("query", "expected"),
     [
         (SearchQuery(category=("hardware",)), {"bolt", "nut"}),
-        (SearchQuery(category=("Hardware", "Fasteners", "Nuts")), {"nut"}),
-        (SearchQuery(category=("Fasteners",)), set()),
+        (SearchQuery(category=("hardware", "fasteners")), {"bolt", "nut"}),
+        (SearchQuery(category=("fasteners",)), set()),
         (SearchQuery(brand="ironside"), {"bolt", "nut"}),
         (SearchQuery(attributes=(("thread", "m8"), ("colour", "Blue"))), {"bolt"}),
         (SearchQuery(price_from=250, price_to=300), {"nut", "flour"}),
@@ -416,17 +416,17 @@ def test_facets_count_remaining_results(shops: SearchHarness) -> None:
         return {facet.name: {item.value: item.count for item in facet.counts} for facet in facets}
 
     all_counts = facet_counts()
-    assert all_counts["category"] == {"Hardware": 2, "Food": 2}
+    assert all_counts["category"] == {"hardware": 2, "food": 2}
     assert all_counts["brand"] == {"IRONSIDE": 2, "Mühle": 2}
     assert all_counts["seller"] == {anna: 2, bert: 3}
     assert all_counts["criterion"] == {"local": 2}
     assert all_counts["stock"] == {"yes": 4}
     assert sum(all_counts["price"].values()) == 4
-    subcategory_counts = facet_counts(category=("Hardware", "Fasteners"))
-    assert subcategory_counts["category"] == {"Hardware > Fasteners > Bolts": 1, "Hardware > Fasteners > Nuts": 1}
+    subcategory_counts = facet_counts(category=("hardware",))
+    assert subcategory_counts["category"] == {"hardware/fasteners": 2}
     brand_counts = facet_counts(brand="Ironside")
     assert brand_counts["brand"] == {"IRONSIDE": 2, "Mühle": 2}, "a facet ignores its own filter"
-    assert brand_counts["category"] == {"Hardware": 2}, "other facets apply the filter"
+    assert brand_counts["category"] == {"hardware": 2}, "other facets apply the filter"
     assert shops.search(facets=False).facets == ()
 
 

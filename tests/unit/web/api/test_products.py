@@ -86,13 +86,13 @@ async def test_filters_and_facets(node: RunningNode) -> None:
         "q=hammer&price_to=950": ["b"],
         "near=52.52,13.4&within_m=5000": ["b"],
         "near=-52.5,-0.1&within_m=5000": [],
-        "category=Tools&grouping=none&sort=price": ["b", "a"],
+        "category=hardware&grouping=none&sort=price": ["b", "a"],
         "criteria=local,": [],
     }.items():
         body = await node.json(f"/api/v1/products?{query}")
         assert [product["listing"]["sku"] for product in body["products"]] == skus, query
     facets = {facet["name"]: facet["counts"] for facet in (await node.json("/api/v1/products?q=hammer"))["facets"]}
-    assert {"value": "Tools", "count": 2} in facets["category"]
+    assert {"value": "hardware", "count": 2} in facets["category"]
     assert (await node.json("/api/v1/products?facets=0"))["facets"] == []
 
 

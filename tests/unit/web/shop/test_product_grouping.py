@@ -77,7 +77,9 @@ async def test_only_the_same_product_is_merged(shop: RunningNode) -> None:
     details = await shop.json(f"/api/v1/products/{player['id']}")
     assert sorted(offer["listing"]["price"]["minor"] for offer in details["offers"]) == [8_900, 9_900]
     assert [product["listing"]["sku"] for product in details["similar"]] == ["blue"]
-    assert "Similar products" in parse_page(await shop.get(f"/product/{player['id']}")).text
+    assert "player, blue" in parse_page(await shop.get(f"/product/{player['id']}")).text
+    own_page = parse_page(await shop.get(f"/listing/{shop.node.context.member_id.hex()}/player")).text
+    assert ("Similar products (1)" in own_page, "player, blue" in own_page) == (True, False)
 
 
 async def test_copied_gtin_neither_describes_nor_sells_the_product(shop: RunningNode) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.catalog.categories.tree import get_default_tree
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.rendering.filters import get_gross_price_minor
@@ -48,7 +49,7 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
 
 async def test_filters_are_removable_links(shop: RunningNode) -> None:
     page = parse_page(await shop.get("/?q=lamp"))
-    (link,) = {href for href in page.attribute_values("a", "href") if "category=Lamps" in href}
+    (link,) = {href for href in page.attribute_values("a", "href") if "category=electrical" in href}
     filtered = parse_page(await shop.get(link))
     assert "1 result" in filtered.text or "2 results" in filtered.text
     assert "/?q=lamp" in filtered.attribute_values("a", "href")  # removes the filter
@@ -95,13 +96,21 @@ async def test_search_by_distance(shop: RunningNode) -> None:
 
 
 def test_url_encodes_the_whole_search() -> None:
-    params = SearchParams({"q": " lamp ", "category": "Lamps > LED", "price": "100-", "stock": "yes", "other": "x"})
+    params = SearchParams(
+        {"q": " lamp ", "category": "electrical/lighting", "price": "100-", "stock": "yes", "other": "x"},
+        get_default_tree(),
+    )
     query = params.to_query(20)
-    assert (query.text, query.category, query.price_from, query.price_to) == ("lamp", ("Lamps", "LED"), 100, None)
+    assert (query.text, query.category, query.price_from, query.price_to) == (
+        "lamp",
+        ("electrical", "lighting"),
+        100,
+        None,
+    )
     assert query.in_stock
     assert params.path(category="") == "/?q=lamp&price=100-&stock=yes"
     with pytest.raises(InvalidInputError):
-        SearchParams({"price": "-"}).to_query(20)
+        SearchParams({"price": "-"}, get_default_tree()).to_query(20)
 
 
 @pytest.mark.parametrize(
