@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator
-from itertools import accumulate
+from itertools import accumulate, cycle
 
+from coopnode.catalog.categories.tree import get_default_tree
 from coopnode.protocol.catalog import records
 
 VOCABULARY_SIZE = 6_000
@@ -26,7 +27,9 @@ class ListingGenerator:
         self._words = words
         self._weights = list(accumulate(1 / (rank + 10) for rank in range(VOCABULARY_SIZE)))
         self._brands = [word.capitalize() for word in self._random.sample(words, 200)]
-        self.categories = [[word.capitalize() for word in self._random.sample(words, 2)] for _ in range(120)]
+        labels = [category.labels[0] for category in get_default_tree().list_children()]
+        own_names = (self._random.sample(words, 2)[0].capitalize() for _ in range(120))
+        self.categories = [[label, name] for label, name in zip(cycle(labels), own_names)]
 
     def random_words(self, count: int) -> str:
         """Return *count* random words, separated by spaces."""

@@ -351,7 +351,7 @@ class SearchIndexer:
             else:
                 run_steps(self._reindex_steps(stream))
         self._seq = max(self._seq, seq)
-        if idle and not preindexed_chunks and changed == CollectionChanges():
+        if idle and not self._remapped and not preindexed_chunks and changed == CollectionChanges():
             # Only quantities changed. They are not indexed, and a commit just for the checkpoint would block the
             # writer.
             self._searchable_seq = self._seq
@@ -407,7 +407,8 @@ class SearchIndexer:
                 [self._seq if self._complete_seq is None else self._complete_seq, *self._remapped.values()]
             )
             self.index.commit(self.index.checkpoint if self._is_broken else complete_seq)
-        self._searchable_seq = self._seq
+        # Caches and workers follow this number, so it must still rise when a deferred remapping is done.
+        self._searchable_seq = self._seq - 1 if self._remapped else self._seq
 
     def _refresh_when_idle(self) -> None:
         if self.index.is_corrupt:

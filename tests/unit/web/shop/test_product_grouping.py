@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -117,9 +116,9 @@ async def test_categories_of_all_sellers_form_one_tree_in_the_buyers_language(sh
     assert (categories["food"]["count"], categories["food"]["labels"]["fr"]) == (2, "Alimentation")
     assert len(await search(shop, "category=food/baking")) == 2
     assert "Lebensmittel" not in parse_page(await shop.get("/")).text
-    page = parse_page(await shop.get("/category/food", headers={"Accept-Language": "de"}))
-    assert ("Mehl & Backzutaten" in page.text, "Rye flour" in page.text) == (True, True)
-    assert "/category/food/baking" in page.attribute_values("a", "href")
+    page = await shop.get("/category/food", headers={"Accept-Language": "de"})
+    assert ("Mehl &amp; Backzutaten" in page.text, "Rye flour" in page.text) == (True, True)
+    assert 'href="/category/food/baking"' in page.text
     assert [(await shop.get(f"/category/{name}")).status for name in ("pets", "food/x", "food/")] == [200, 404, 404]
     sitemap = (await shop.get("/sitemap/pages.xml")).text
     assert ("/category/food/baking<" in sitemap, "/category/pets" in sitemap) == (True, False)
@@ -140,8 +139,6 @@ async def test_seller_maps_a_category_onto_one_that_members_voted_for(shop: Runn
     coop.advance_time(15)
     member = await log_in_admin(shop)
     assert (await member.post_form("/admin/categories", **choice)).status == 303
-    async with asyncio.timeout(60):
-        while not await search(shop, "category=food/local"):  # noqa: ASYNC110 - polls over HTTP
-            await asyncio.sleep(0.05)
+    await shop.wait_for_index()
     page = parse_page(await shop.get("/category/food/local")).text
     assert ("Local specialties" in page, "No. 7" in page) == (True, True)
