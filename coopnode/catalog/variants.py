@@ -17,6 +17,7 @@ MAX_OPTIONS = 3
 _MAX_OPTION_CANDIDATES = 6
 """Limits the orders of attributes that are tried against a title."""
 _SIZES = ("xxs", "xs", "s", "small", "m", "medium", "l", "large", "xl", "xxl", "2xl", "xxxl", "3xl", "4xl", "5xl")
+_OPTION_SUFFIX = re.compile(r"(?<=\S)(?: - (?!.* - ).*| \([^()]*\))$")
 Listing = Mapping[str, Any]
 
 
@@ -39,7 +40,7 @@ def split_title(listing: Listing) -> tuple[str, list[str]]:
 def get_product_title(listing: Listing) -> str:
     """Return a listing's title without the options that it spells out."""
     title, names = split_title(listing)
-    return title.rsplit(" - ", 1)[0] if "variant_of" in listing and not names else title
+    return _OPTION_SUFFIX.sub("", title) if "variant_of" in listing and not names else title
 
 
 def get_value_sort_key(value: str) -> tuple[int, list[str | float]]:

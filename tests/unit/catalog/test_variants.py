@@ -38,3 +38,10 @@ def test_variants_without_attributes_are_told_apart_by_title_or_sku() -> None:
     picker = get_picker(variant("a", "Apples - Bag"), variant("b", "Apples - Box"), variant("c", "Apples - Box"))
     assert [value for value, _, _ in picker[""]] == ["Bag", "Box (b)", "Box (c)"]
     assert get_picker(variant("a", "Apples - Bag")) == {}
+
+
+def test_product_title_leaves_out_the_options() -> None:
+    for title in ("Shirt - Slim - Red, M", "Shirt - Slim - Bright red", "Shirt - Slim - M"):
+        assert variants.get_product_title(variant("a", title, Color="Red", Size="M")) == "Shirt - Slim"
+    assert variants.get_product_title(variant("a", "Shirt (Red, M)", Color="Red", Size="M")) == "Shirt"
+    assert variants.get_product_title({"title": "Shirt - Slim"}) == "Shirt - Slim"
