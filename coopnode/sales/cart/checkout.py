@@ -71,6 +71,8 @@ class CheckoutOrderView(OrderView, kw_only=True):
     """The price limit, while it applies."""
     is_waiting_for_stops: bool
     """Whether this is a pickup route (delivery from several sellers) that is ordered once all of them respond."""
+    has_new_legal_texts: bool
+    """Whether the quote names other legal texts than the buyer was shown."""
 
 
 def generate_access_token(env: Environment) -> str:
@@ -164,6 +166,7 @@ def build_checkout_views(
                 max_total=None
                 if limit is None
                 else order_views.build_optional_price(limit.max_total_minor, limit.currency),
+                has_new_legal_texts=(order.quote or {}).get("legal") != (order.request or {}).get("legal"),
                 is_waiting_for_stops=limit is not None and buyer_automation.is_waiting_for_stops(order, limit),
             )
         )
