@@ -134,10 +134,8 @@ async def test_bulk_change_is_indexed_in_steps(tmp_path: Path, store: Database, 
     search_indexer, writer = SearchIndexer(tmp_path / "index", store), InterceptingWriter()
     await search_indexer.start(writer)
     await wait_until(lambda: search_indexer.is_ready)
-    with patch.object(search_indexer.index, "add_listings", wraps=search_indexer.index.add_listings) as add_listings:
-        search_indexer.submit_change(*store.write(apply_change, ANNA, range(1_200)))
-        await asyncio.gather(*search_indexer._jobs)
-        assert not add_listings.called, "the job that receives the change leaves the writer thread to orders"
+    search_indexer._apply_change(*store.write(apply_change, ANNA, range(1_200)))
+    assert list(search_indexer._deferred) == [ANNA], "the job that receives it leaves the writer thread to orders"
     change = store.write(apply_change, ANNA, range(1_200, 1_203), range(5))
     search_indexer.submit_change(*change)
     if not is_stopped_early:
