@@ -57,7 +57,6 @@ def demo(directory: Path | None, *, once: bool) -> None:
 def _wait_for_interrupt(check_alive: Callable[[], None], print_emails: Callable[[], None]) -> None:
     """Wait for Ctrl-C or for a node to exit."""
     try:
-        print_emails()
         output.print_line("Emails to buyers, such as sign-in links, are not sent but printed here.")
         output.print_line("Open one of the URLs above in a browser. Ctrl-C stops all five nodes.")
         while True:

@@ -249,7 +249,7 @@ class DemoScenario:
             checkout = client.check_out(
                 CheckoutRequest(
                     orders=tuple(map(build_order, parts)),
-                    customer=CustomerInput(name="A guest", email="guest@example.org"),
+                    customer=CustomerInput(name="A guest", phone="+41 41 000 00 01"),
                     shipping_address=PostalAddress(
                         street="Mill Lane 9", postcode="6000", city="Lower Valley", country="CH"
                     ),
