@@ -36,6 +36,7 @@ class DemoNode:
         self.data_dir = DataDirectory(path)
         self.member = ""
         self.url = ""
+        self._client: RpcClient | None = None
         self._log_path = path / "node.log"
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -57,10 +58,9 @@ class DemoNode:
     def get_client(self) -> RpcClient | None:
         """Return a client for the node, or None if it is not ready yet."""
         self.check_alive()
-        client = SocketRpcClient.find(self.data_dir)
-        if client is not None:
-            self.url = client.runtime_info.url
-        return client
+        if self._client is None and (client := SocketRpcClient.find(self.data_dir)) is not None:
+            self._client, self.url = client, client.runtime_info.url
+        return self._client
 
     def check_alive(self) -> None:
         """Raise DemoFailedError if the process has exited."""

@@ -19,6 +19,7 @@ from coopnode.cli.demo.shops import SHOPS
         ("Helmet Rondo White 52-57 cm", "helmet", "white"),
         ("Tyre levers, set of 3", "levers", "blue"),
         ("Courgette 'Black Beauty'", "pod", "green-"),
+        ("Beetroot 'Boltardy'", "beet", "plum"),
         ("Mohnbrötchen", "bun", "crust"),
         ("Something new", "carton", "teal"),
     ],
