@@ -31,6 +31,7 @@ from benchmarks.search import benchmark_search
 from benchmarks.search_page import benchmark_search_page
 from benchmarks.secret_ballots import benchmark_secret_ballots
 from benchmarks.shopping_lists import benchmark_shopping_lists
+from benchmarks.startup import benchmark_startup
 from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
 from benchmarks.treasury import benchmark_treasury
 from benchmarks.trip_planning import benchmark_trip_planning
@@ -144,6 +145,7 @@ def build_suites(
         "in-process-search": lambda: benchmark_in_process_search(count, directory),
         "change-propagation": benchmark_change_propagation,
         "resource-usage": lambda: benchmark_resource_usage(count, directory),
+        "startup": benchmark_startup,
         "databases": lambda: benchmark_databases(count, directory, workers),
         "hub": lambda: benchmark_large_hub(count, directory),
         "hub-sqlite": lambda: benchmark_large_hub(count, directory, use_sqlite=True),
