@@ -6,8 +6,10 @@ is taken off sale until it can be read again, because its old price and stock ma
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from functools import reduce
 from itertools import chain
 
 from msgspec import structs
@@ -17,7 +19,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds.download import FetchResult
-from coopnode.inventory.feeds.models import FeedConfig, MissingProductPolicy
+from coopnode.inventory.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
 from coopnode.inventory.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus
 from coopnode.inventory.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.inventory.feeds.shop_product_validator import get_product_id
@@ -62,6 +64,7 @@ def plan_feed_run(
     feed: FeedConfig,
     run: FeedRunResult,
     source: FetchResult,
+    doubts: list[Message],
     *,
     accepted: FeedImpact | None,
     dry_run: bool,
@@ -83,7 +86,11 @@ def plan_feed_run(
     current_count = previous_count - len(removed_listings) if is_incremental else report.imported
     impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings) + len(paused))
     preview = diff.to_preview()
-    hold_reason = (None if is_incremental else _check_bad_rows(report)) or check_impact(impact, accepted)
+    impact = replace(impact, doubts=list(map(_get_doubt_id, doubts)))
+    confirmed = {*_load_confirmed_doubts(tx, feed), *(accepted.doubts if accepted else ())}
+    open_doubts = [doubt for doubt in doubts if _get_doubt_id(doubt) not in confirmed]
+    reasons = [*open_doubts, *filter(None, [check_impact(impact, accepted)])]
+    hold_reason = (None if is_incremental else _check_bad_rows(report)) or (reduce(_join, reasons) if reasons else None)
     if dry_run:
         status = FeedRunStatus.DRY_RUN
     elif hold_reason or (is_incremental and _has_reassigned_skus(tx, feed, source)):
@@ -117,6 +124,8 @@ def apply_feed_plan(
     """Publish the records that a feed imported. The removed ones are deleted or marked sold out, as configured."""
     if tx.feeds.get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
+    confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
+    tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
     tx.feeds.release_records(feed.name, plan.removed)
     tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
     tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
@@ -124,6 +133,19 @@ def apply_feed_plan(
     tx.pending_edits.add_to_draft([(LISTING, key, WITHDRAWAL) for key in plan.paused])
     _, post_commit = import_operations.finish_import(tx, context, FinishImport())
     return post_commit
+
+
+def _get_doubt_id(doubt: Message) -> str:
+    """Identify a question regardless of the example that it quotes."""
+    return f"{doubt.id} {doubt.values.get('column', '')}"
+
+
+def _load_confirmed_doubts(tx: Transaction, feed: FeedConfig) -> list[str]:
+    return list(json.loads(tx.meta.get(CONFIRMED_DOUBTS_PREFIX + feed.name) or b"[]"))
+
+
+def _join(first: Message, second: Message) -> Message:
+    return Message("{first} {second}", first=first, second=second)
 
 
 def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> RemovedKeys:

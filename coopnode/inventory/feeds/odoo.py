@@ -262,7 +262,7 @@ class OdooConnector:
 
     def _parse_fields(self, record: Json, title: str, default_currency: str) -> Json:
         currency = self._currency or _get_related_name(record, "currency_id") or default_currency
-        values = {
+        values: Json = {
             "title": title,
             "text": truncate_utf8(_get_text(record, "description_sale"), MAX_TEXT_BYTES),
             "category": fields.parse_category_path(

@@ -109,6 +109,7 @@ def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> t
     """Remove a feed. Its listings remain as if they had been added manually."""
     feed = _build_feed_view(tx, require_feed(tx, request.name))
     tx.feeds.delete(request.name)
+    tx.meta.set(models.CONFIRMED_DOUBTS_PREFIX + request.name, None)
     return feed, PostCommit()
 
 

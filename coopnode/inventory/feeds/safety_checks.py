@@ -6,6 +6,7 @@ sync only, and for no more changes than the seller was shown.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from coopnode.common.i18n import Message
@@ -35,6 +36,8 @@ class FeedImpact:
     """Stock levels (per listing and location) that were not zero."""
     sold_out: int = 0
     """Stock levels that were not zero and are now zero or missing."""
+    doubts: Sequence[str] = ()
+    """Identifies the questions about the file, such as an unread currency column. Each is confirmed only once."""
 
     def is_within(self, accepted: FeedImpact) -> bool:
         """Return whether no count of removals, price jumps or sellouts exceeds what the seller has confirmed."""

@@ -12,14 +12,13 @@ import json
 import logging
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator
 from dataclasses import asdict, replace
 from pathlib import Path
 
 from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core.context import NodeContext
+from coopnode.common.i18n import Message
 from coopnode.inventory.feeds import credentials, file_source, models
 from coopnode.inventory.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
 from coopnode.inventory.feeds.download import (
@@ -40,7 +39,7 @@ from coopnode.inventory.feeds.sales_writeback import SalesWriteback, deduct_pend
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import reimport_protection
-from coopnode.inventory.importers.patches import EncodedRecord
+from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows
 from coopnode.storage import Transaction
@@ -274,10 +273,7 @@ class FeedScheduler:
         context = self._host.context
         await self._clear_draft()
         try:
-            rows = await asyncio.to_thread(_read_records, context, fetched, currency)
-            batches = import_pipeline.batch_records(rows)
-            while batch := await asyncio.to_thread(next, batches, None):
-                await self._add_to_draft(AddImportRows(batch))
+            doubts = await self._stage(fetched, currency)
             check_unchanged(config, fetched)
             export_format = (
                 ""
@@ -292,7 +288,7 @@ class FeedScheduler:
             foreign_count = await self._host.write(lambda tx: tx.feeds.remove_foreign_from_draft(config.name))
             await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.started_at_ms))
             plan = await self._host.read(
-                lambda tx: plan_feed_run(tx, context, config, run, fetched, accepted=accepted, dry_run=dry_run)
+                lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)
             )
             if plan.can_publish:
                 await self._host.run_action(lambda tx: (None, apply_feed_plan(tx, context, config, fetched, plan)))
@@ -303,20 +299,30 @@ class FeedScheduler:
             await self._clear_draft()
             raise
 
+    async def _stage(self, fetched: FetchResult, currency: str) -> list[Message]:
+        """Add the source's records to the draft, and return what the seller must confirm about a file."""
+        context, reading = self._host.context, None
+        if fetched.shop_sync is None:
+            country = await self._host.read(lambda tx: import_operations.get_seller_country(tx, context))
+            reading = await asyncio.to_thread(
+                import_pipeline.FileReading,
+                context.data_dir,
+                fetched.file,
+                fetched.format_name,
+                ReadContext(currency, country),
+                fetched.report,
+                context.env.now_ms(),
+            )
+        batches = import_pipeline.batch_records(read_shop_records(fetched.file) if reading is None else reading.records)
+        while batch := await asyncio.to_thread(next, batches, None):
+            await self._add_to_draft(AddImportRows(batch))
+        return [] if reading is None else await asyncio.to_thread(reading.ask)
+
     async def _clear_draft(self) -> None:
         await self._host.write(lambda tx: tx.pending_edits.begin_draft())
 
     async def _add_to_draft(self, request: AddImportRows) -> None:
         await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request)[0])
-
-
-def _read_records(context: NodeContext, fetched: FetchResult, currency: str) -> Iterator[EncodedRecord]:
-    if fetched.shop_sync is not None:
-        return read_shop_records(fetched.file)
-    lookup_mapping, now_ms = import_pipeline.load_column_mappings(context.data_dir), context.env.now_ms()
-    return import_pipeline.read_records(
-        fetched.file, fetched.format_name, currency, fetched.report, now_ms, lookup_mapping=lookup_mapping
-    )
 
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:

@@ -71,9 +71,13 @@ def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) ->
         and known.inventory_version == journal.get_inventory_version(tx, context)
     ):
         return ImportStarted(context.env.now_ms(), known.report, known.preview), post_commit
+    return ImportStarted(context.env.now_ms(), country=get_seller_country(tx, context)), post_commit
+
+
+def get_seller_country(tx: Transaction, context: NodeContext) -> str:
+    """Return the country in the member's profile, or ""."""
     profile = own_records.get_own_record(tx, context, records.PROFILE, records.PROFILE_KEY)
-    country = "" if profile is None else unpack(profile).get("country", "")
-    return ImportStarted(context.env.now_ms(), country=country), post_commit
+    return "" if profile is None else str(unpack(profile).get("country", ""))
 
 
 def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:

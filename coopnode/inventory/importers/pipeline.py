@@ -8,20 +8,27 @@ from __future__ import annotations
 import json
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult
+from coopnode.common.i18n import Message
+from coopnode.common.lazy_imports import lazy_imports
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ReadContext, RowResult
 from coopnode.inventory.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
 from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
+
+with lazy_imports():
+    from coopnode.inventory.importers import price_tiers, reader, unread_columns
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
 
 BATCH_RECORDS = 4_000
 BATCH_BYTES = 4 * 1024 * 1024
+MAX_UNREAD_COLUMNS = 200
 MAX_SAVED_MAPPINGS = 200
 """The number of column mappings that are remembered. Beyond it, the oldest are discarded."""
 SIDECAR_SUFFIX = ".columns.toml"
@@ -29,22 +36,44 @@ SIDECAR_SUFFIX = ".columns.toml"
 EncodedRecord = tuple[str, bytes, bytes]
 
 
-def read_records(
-    file: Path,
-    format_name: str,
-    currency: str,
-    report: ImportReport,
-    updated_at_ms: int,
-    lookup_mapping: MappingLookup = lambda _: None,
-) -> Iterator[EncodedRecord]:
-    """Yield the draft records for all valid rows of an inventory file, counting every row in `report`.
+class FileReading:
+    """One pass over an inventory file: first read `records`, then call `ask`."""
 
-    `lookup_mapping` comes from `load_column_mappings`. Raises UnreadableFileError immediately, before iteration starts.
-    """
-    from coopnode.inventory.importers.reader import open_import_file  # imported lazily to keep startup fast
+    def __init__(
+        self,
+        data_dir: DataDirectory,
+        file: Path,
+        format_name: str,
+        context: ReadContext,
+        report: ImportReport,
+        now_ms: int,
+    ) -> None:
+        """Open the file. Every row that is read is counted in `report`. Raises UnreadableFileError."""
+        self._file = reader.open_import_file(
+            file,
+            format_name=format_name,
+            currency=context.currency,
+            country=context.country,
+            lookup_mapping=load_column_mappings(data_dir, file),
+        )
+        self._currency, self._report, self._expired = context.currency, report, list[Message]()
+        today = datetime.fromtimestamp(now_ms / 1_000, UTC).date()
+        self.format_name = self._file.format_name
+        self.records = iter_valid_records(
+            price_tiers.watch_expired_prices(self._file.rows, today, self._expired), report, now_ms
+        )
 
-    opened = open_import_file(file, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping)
-    return iter_valid_records(opened.rows, report, updated_at_ms)
+    def ask(self, ignored_columns: Iterable[str] = ()) -> list[Message]:
+        """Add the unread columns to the report, and return what the seller must confirm about the file."""
+        unread = {column.name: column for column in self._file.find_unread() if column.name}
+        self._report.unread_columns = list(unread)[:MAX_UNREAD_COLUMNS]
+        ignored = {name.casefold() for name in ignored_columns}
+        columns = [column for name, column in unread.items() if name.casefold() not in ignored]
+        return [
+            *unread_columns.ask_about_columns(self._file.source, columns, self._currency),
+            *self._file.find_doubts(),
+            *self._expired,
+        ]
 
 
 def iter_valid_records(rows: Iterable[RowResult], report: ImportReport, updated_at_ms: int) -> Iterator[EncodedRecord]:
@@ -63,12 +92,10 @@ def iter_valid_records(rows: Iterable[RowResult], report: ImportReport, updated_
 
 def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
     """Return the name of the file's format if coopnode's own export to that format omits fields, otherwise ""."""
-    from coopnode.inventory.importers.reader import detect_format_name
-
     with file.open("rb") as stream:
         if stream.read(2) in (b"PK", b"\xd0\xcf"):
             return ""  # we never export spreadsheets, and opening one is slow
-    name = detect_format_name(file, format_name=format_name, lookup_mapping=lookup_mapping)
+    name = reader.detect_format_name(file, format_name=format_name, lookup_mapping=lookup_mapping)
     return name if name in ("google", "dfc", "ubl") else ""
 
 

@@ -10,7 +10,6 @@ import hashlib
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol
 
@@ -20,6 +19,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.inventory.importers import pipeline
+from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.rpc_schemas import (
     AddImportRows,
     BeginImport,
@@ -32,8 +32,6 @@ from coopnode.inventory.rpc_schemas import (
     PreviewImport,
     UndoImport,
 )
-
-MAX_UNREAD_COLUMNS = 200
 
 
 class RpcExecutor(Protocol):
@@ -130,42 +128,22 @@ def _prepare(
     on_rows: Callable[[int], None],
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
-    from coopnode.inventory.importers import price_tiers, reader, unread_columns  # lazily, to keep startup fast
-
-    outcome, lookup_mapping = ImportOutcome(), pipeline.load_column_mappings(data_dir, file)
-    opened = reader.open_import_file(
-        file,
-        format_name=options.format_name,
-        currency=options.currency,
-        country=started.country,
-        lookup_mapping=lookup_mapping,
-    )
+    outcome, context = ImportOutcome(), ReadContext(options.currency, started.country)
     report, row_count = outcome.report, 0
+    reading = pipeline.FileReading(data_dir, file, options.format_name, context, report, started.now_ms)
     # An invalid row may be one of the products that seem to be missing.
     can_skip = options.keep_going and not options.is_complete
-    expired: list[Message] = []
-    rows = price_tiers.watch_expired_prices(
-        opened.rows, datetime.fromtimestamp(started.now_ms / 1_000, UTC).date(), expired
-    )
-    for batch in pipeline.batch_records(pipeline.iter_valid_records(rows, report, started.now_ms)):
+    for batch in pipeline.batch_records(reading.records):
         if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
             execute(AddImportRows(batch))
         on_rows(report.imported + report.invalid + report.skipped - row_count)
         row_count = report.imported + report.invalid + report.skipped
-    unread = {column.name: column for column in opened.find_unread() if column.name}
-    report.unread_columns = list(unread)[:MAX_UNREAD_COLUMNS]
+    questions = reading.ask(options.ignored_columns)
     if report.invalid and not can_skip:
         return outcome
-    ignored = {name.casefold() for name in options.ignored_columns}
-    columns = [column for name, column in unread.items() if name.casefold() not in ignored]
-    outcome.questions = [
-        *unread_columns.ask_about_columns(opened.source, columns, options.currency),
-        *opened.find_doubts(),
-        *expired,
-    ]
     is_complete = options.is_complete and report.imported > 0
-    outcome.preview = execute(PreviewImport(opened.format_name, is_complete))
-    outcome.questions += outcome.preview.warnings
+    outcome.preview = execute(PreviewImport(reading.format_name, is_complete))
+    outcome.questions = questions + outcome.preview.warnings
     return outcome
 
 

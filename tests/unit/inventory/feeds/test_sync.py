@@ -389,3 +389,15 @@ async def test_reimporting_own_export_loses_no_data(member: FeedHarness) -> None
     member.add_feed(path, "back")
     assert (await member.run_feed("back")).status is FeedRunStatus.UNCHANGED
     assert member.stock() == before  # Google feeds carry no quantities.
+
+
+async def test_suspicious_unread_column_is_confirmed_once(member: FeedHarness) -> None:
+    file = member.directory / "stock.csv"
+    file.write_text("sku,title,price,Rabattgruppe\nA,Flour,2.40,10%\n")
+    member.add_feed(file)
+    run = await member.run_feed()
+    assert (run.status, member.stock()) == (FeedRunStatus.NEEDS_CONFIRMATION, {})
+    assert "'Rabattgruppe' is not read" in str(run.error_message)
+    assert (await member.run_feed(accept=True)).new == 1
+    file.write_text("sku,title,price,Rabattgruppe\nA,Flour,2.50,15%\n")
+    assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
