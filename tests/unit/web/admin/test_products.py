@@ -181,7 +181,7 @@ async def test_images_are_added_reordered_described_and_removed(member: AdminSes
     await submit(member, editor, command="remove:0")
 
     page = parse_page(await member.node.get(f"/listing/{member.node.node.context.member_id.hex()}/hammer"))
-    photos = [field for tag, field in page.tags if tag == "img" and field.get("class") == "photo"]
+    photos = [field for tag, field in page.tags if tag == "img" and field["alt"]][:2]  # thumbnails follow
     assert [photo["alt"] for photo in photos] == ["Blue handle", "Image of Hammer"]
     for photo, channel in zip(photos, (2, 1), strict=True):
         async with member.node.client.get(f"{member.node.url}{photo['src']}") as response:
