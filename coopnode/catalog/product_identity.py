@@ -36,7 +36,7 @@ _ONE_PIECE, _PAIR = (BaseUnit.PIECE, 1_000_000), (BaseUnit.PIECE, 2_000_000)
 Fingerprints = tuple[int, int, int]
 """Fingerprints by GTIN, by brand and MPN, and by title; 0 where the data is missing."""
 _KIND_MODULUS = 4
-_KINDS = (*ProductMatchKind, ProductMatchKind.TITLE)
+_KINDS: tuple[ProductMatchKind, ...] = (*ProductMatchKind, ProductMatchKind.TITLE)
 """By remainder. A listing without a fingerprint has an arbitrary ID."""
 MIN_HASHED_ID = 2**63
 """Product IDs from this value up are hashes; smaller ones encode a GTIN."""

@@ -11,7 +11,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import accumulate
 from math import sqrt
-from operator import mul
 from typing import Any
 
 from coopnode.catalog import product_identity, title_structure
@@ -116,7 +115,7 @@ def is_similar(first: ProductProfile, second: ProductProfile) -> bool:
 
 def score_similarity(first: ProductProfile, second: ProductProfile) -> float:
     """Return the log odds that two listings are the same product."""
-    return sum(map(mul, _WEIGHTS, _compute_features(first, second)))
+    return sum(weight * value for weight, value in zip(_WEIGHTS, _compute_features(first, second), strict=True))
 
 
 def is_worded_alike(first: ProductProfile, second: ProductProfile) -> bool:
