@@ -253,7 +253,7 @@ async def test_no_internal_link_is_broken(solo_node: RunningNode) -> None:
         path = todo.pop()
         done.add(path)
         response = await solo_node.get(path)
-        assert response.status == (303 if path.startswith("/language/") else 200), path
+        assert response.status == (303 if path.startswith("/language/") or path == "/withdraw" else 200), path
         # The verifier page has an inline script and its own tests.
         if response.headers.get("Content-Type", "").startswith("text/html") and not path.startswith("/verify"):
             page = parse_page(response)
