@@ -61,7 +61,7 @@ def _load_grocery_products() -> list[JudgedProduct]:
         if aisles[aisle_id] in UNCATEGORIZED_AISLES:
             continue
         listing = {
-            "title": " ".join(title.split()),
+            "title": " ".join("".join(filter(str.isprintable, " ".join(title.split()))).split()),
             "category": [departments[department].capitalize(), aisles[aisle_id].capitalize()],
             "language": "en",
             "price_minor": round(price * 100),

@@ -366,9 +366,9 @@ def _check_pack_sizes(
 
 
 def _is_counted_directly(line: ShoppingListLine) -> bool:
-    """Return whether the product follows its count, unlike in "2 cans tomatoes" or "2 x 500 g flour"."""
+    """Return whether the product follows its count, unlike in "2 cans tomatoes" or "1 squash, about 1 kg"."""
     count = _LEADING_COUNT.match(line.raw)
-    return count is not None and line.raw.startswith(line.words, count.end())
+    return count is not None and ", " not in line.raw and line.raw.startswith(line.words, count.end())
 
 
 def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:
