@@ -18,6 +18,7 @@ from benchmarks.results import BenchmarkResult
 from coopnode.catalog.models import SearchQuery
 from coopnode.shopping import recipe_lines
 from coopnode.shopping.match_scoring import MatchScore
+from coopnode.shopping.matching import MAX_PRODUCTS
 from coopnode.shopping.parser.models import ShoppingListLine
 from tests.unit.shopping.builders import PRICED, ShoppingScenario, open_scenario
 from tests.unit.web.harness import LocalCoop, listing_record
@@ -46,15 +47,18 @@ _BATCH_SIZE = 1_000
 
 @dataclass(frozen=True, slots=True)
 class LabeledMatch:
-    """The top match for a line, and whether it is the intended product."""
+    """One of the best matches for a line, and whether it is the intended product."""
 
     score: MatchScore
     is_correct: bool
+    rank: int
+    """0 for the top match."""
 
 
 def benchmark_matching() -> Iterator[BenchmarkResult]:
     """Measure the share of correct top matches and the reliability of the confidence score."""
     matches, line_count, false_matches = label_judged_queries()
+    matches = [match for match in matches if not match.rank]
     correct = sum(match.is_correct for match in matches)
     yield _percentage_result("top match is correct", correct, line_count)
     confident = [match.is_correct for match in matches if match.score.confidence >= _HIGH_CONFIDENCE]
@@ -64,7 +68,7 @@ def benchmark_matching() -> Iterator[BenchmarkResult]:
 
 
 def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
-    """Return the top matches, the number of judged lines, and how many unavailable products are matched."""
+    """Return the best matches, the number of judged lines, and how many unavailable products are matched."""
     products = load_products()
     judged = [query for query in load_queries(products) if query.kind != "prefix"]
     matches, false_matches = [], 0
@@ -73,9 +77,9 @@ def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
             *((query.text, query.grades) for query in judged),
             *dict.fromkeys(UNAVAILABLE_PRODUCTS).items(),
         ]:
-            if top := find_top_score(shop, ShoppingListLine(text, text)):
-                matches.append(LabeledMatch(top[1], grades is not None and grades.get(top[0]) == RELEVANT))
-                false_matches += grades is None and top[1].is_plausible
+            for rank, (index, score) in enumerate(find_best_scores(shop, ShoppingListLine(text, text))):
+                matches.append(LabeledMatch(score, grades is not None and grades.get(index) == RELEVANT, rank))
+                false_matches += grades is None and not rank and score.is_plausible
     return matches, len(judged), false_matches
 
 
@@ -98,11 +102,11 @@ def open_shop(listings: Sequence[dict[str, Any]]) -> Iterator[ShoppingScenario]:
         yield scenario
 
 
-def find_top_score(shop: ShoppingScenario, line: ShoppingListLine) -> tuple[int, MatchScore] | None:
-    """Return the index and score of the listing that matches a line best, or None if search finds nothing."""
+def find_best_scores(shop: ShoppingScenario, line: ShoppingListLine) -> list[tuple[int, MatchScore]]:
+    """Return the index and score of the listings that match a line best, as many as a buyer is shown."""
     readings = recipe_lines.list_readings(recipe_lines.to_product_line(line))
     candidates = shop.read(lambda tx, catalog: shop.matcher.find_candidates(tx, catalog, readings, SearchQuery()))
-    return (int(candidates[0].listing["sku"]), candidates[0].score) if candidates else None
+    return [(int(candidate.listing["sku"]), candidate.score) for candidate in candidates[:MAX_PRODUCTS]]
 
 
 def _percentage_result(name: str, count: int, total: int) -> BenchmarkResult:

@@ -6,7 +6,7 @@ names in packs of 500 g or, for liquids, 500 ml, so that similar products compet
 sugar".
 
 A line is *found* if the product that a plan would buy has its labeled name. Its *quantity* is right if the parser reads
-one of its labeled amounts. Confidence is compared with how often the top match has the labeled name, including for
+one of its labeled amounts. Confidence is compared with how often a match has the labeled name, including for
 lines whose ingredient is not in stock. `--fit` prints the weights of the confidence model, fitted to the development
 lines and the judged queries of `benchmarks.matching`.
 """
@@ -26,7 +26,7 @@ from fractions import Fraction
 from itertools import combinations
 from pathlib import Path
 
-from benchmarks.matching import LabeledMatch, find_top_score, label_judged_queries, open_shop
+from benchmarks.matching import LabeledMatch, find_best_scores, label_judged_queries, open_shop
 from coopnode.common.units import UNITS_BY_CODE
 from coopnode.shopping.match_scoring import CONFIDENCE_WEIGHTS
 from coopnode.shopping.parser.models import LineQuantity
@@ -34,6 +34,8 @@ from coopnode.shopping.parser.parse import parse_list
 from coopnode.shopping.recipe_lines import to_product_line
 
 STOCK_SIZE = 600
+_TOP_MATCH_WEIGHT = 7
+"""In fitting, the top match counts as much as the seven other products shown."""
 _TOLERANCE = 0.02
 _CONDITION_WORDS = frozenset({"fresh", "ripe", "cold", "warm", "boiling", "large", "small", "good", "quality"})
 """Words that the labels count as part of a name, although no shop sells a separate product for them."""
@@ -126,12 +128,12 @@ def _parse_label(text: str) -> float | None:
         return None
 
 
-def fit_weights(matches: Sequence[LabeledMatch], sample_weights: Sequence[float]) -> dict[str, float]:
+def fit_weights(matches: Sequence[LabeledMatch]) -> dict[str, float]:
     """Fit the confidence model by coordinate-wise Newton steps, with a standard normal prior on each weight."""
     groups: Counter[tuple[tuple[float, ...], bool]] = Counter()
-    for match, weight in zip(matches, sample_weights, strict=True):
+    for match in matches:
         features = tuple(round(match.score.features[name], 1) for name in CONFIDENCE_WEIGHTS)
-        groups[features, match.is_correct] += weight  # type: ignore[assignment]
+        groups[features, match.is_correct] += 1 if match.rank else _TOP_MATCH_WEIGHT
     weights = [0.0] * len(CONFIDENCE_WEIGHTS)
     for index in list(range(len(weights))) * 200:
         gradient, curvature = -weights[index], 1.0
@@ -145,14 +147,20 @@ def fit_weights(matches: Sequence[LabeledMatch], sample_weights: Sequence[float]
 
 
 def format_calibration(matches: Sequence[LabeledMatch]) -> Iterator[str]:
-    """Yield a reliability table and the expected calibration error."""
+    """Yield a reliability table and the expected calibration error for the top matches, and then for all."""
+    for title, selection in (("top matches", [match for match in matches if not match.rank]), ("all shown", matches)):
+        yield f"calibration, {title}:"
+        yield from _format_reliability(selection)
+
+
+def _format_reliability(matches: Sequence[LabeledMatch]) -> Iterator[str]:
     error = 0.0
     for low, high in _CONFIDENCE_BINS:
         if group := [match for match in matches if low <= match.score.confidence < high]:
             stated = sum(match.score.confidence for match in group) / len(group)
             observed = 100 * sum(match.is_correct for match in group) / len(group)
             error += abs(stated - observed) * len(group) / len(matches)
-            yield f"  confidence {stated:5.1f} %, correct {observed:5.1f} % ({len(group)} lines)"
+            yield f"  confidence {stated:5.1f} %, correct {observed:5.1f} % ({len(group)} matches)"
     yield f"  expected calibration error: {error:.1f} points"
 
 
@@ -179,9 +187,12 @@ def main() -> None:
     with open_shop(listings) as shop:
         for line in [line for line in all_lines if line.digest[0] % 2 == options.held_out][: options.lines]:
             items = parse_list(line.text)
-            top = find_top_score(shop, items[0]) if items else None
-            if top is not None and " or " not in line.name:
-                matches.append(LabeledMatch(top[1], stock[top[0]] == normalize_name(line.name)))
+            # The labels cannot tell whether a synonym or one of two alternatives is right.
+            matches += [
+                LabeledMatch(score, stock[index] == normalize_name(line.name), rank)
+                for rank, (index, score) in enumerate(find_best_scores(shop, items[0]) if items else ())
+                if " or " not in line.name and not (score.comparison.synonyms and score.is_plausible)
+            ]
             if normalize_name(line.name) not in stock:
                 continue
             product = shop.match_line(items[0]).cheapest_product if len(items) == 1 else None
@@ -198,8 +209,7 @@ def main() -> None:
     if options.fit:
         judged = label_judged_queries()[0]
         print("judged queries:", *format_calibration(judged), sep="\n")
-        # Both sets count equally, since only the judged catalog has real titles with brands and categories.
-        print(fit_weights(matches + judged, [1.0] * len(matches) + [len(matches) / len(judged)] * len(judged)))
+        print(fit_weights(matches + judged))
 
 
 if __name__ == "__main__":

@@ -262,6 +262,8 @@ class _WordAlignment:
     def _has_other_head(self, is_same_concept: bool) -> bool:
         """Return whether the title names another kind of product, such as a bread knife for "bread"."""
         line, title = self._line, self._title
+        if _spell_main_part(line) == _spell_main_part(title):  # However differently the two were analyzed.
+            return False
         if line.head is None or title.head is None:
             return not self._linked
         links = self._links[line.head]
@@ -380,6 +382,10 @@ def _are_different_products(word: ProductWord, other: ProductWord) -> bool:
         return False
     concepts, other_concepts = word.phrase.concepts, other.phrase.concepts
     return bool(concepts and other_concepts) and _with_subtypes(concepts).isdisjoint(other_concepts)
+
+
+def _spell_main_part(text: ProductText) -> str:
+    return "".join(word.text for word in text.words if word.role is WordRole.MAIN and not word.number)
 
 
 def _names_variety(word: ProductWord) -> bool:

@@ -116,7 +116,7 @@ class ShoppingListMatcher:
 
     def _search(self, tx: Transaction, text: str, filters: SearchQuery) -> Sequence[ProductHit]:
         # The trailing space disables prefix matching of the last word.
-        query = replace(filters, text=f"{text} ", facets=False, limit=MAX_CANDIDATES)
+        query = replace(filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES)
         result = self._search_service.search(tx, query)
         if result.is_partial_match:
             return result.products

@@ -136,15 +136,16 @@ def analyze_text(text: str, language: str | None = None) -> ProductText:
     )
     main = [index for index, word in enumerate(words) if word.role is WordRole.MAIN and not word.is_identifier]
     nouns = [index for index in main if words[index].is_noun]
-    languages = {name.language for index in nouns for name in words[index].phrase.names}
-    is_head_first = language == "fr" or (not language and "fr" in languages and _is_french(words, nouns))
+    is_head_first = language == "fr" or (not language and _is_french(words, nouns))
     candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
     head = candidates[0 if is_head_first else -1] if candidates else None
     return ProductText(tuple(words), head, directions, is_head_first)
 
 
 def _is_french(words: Sequence[ProductWord], nouns: Sequence[int]) -> bool:
-    return any({name.language for name in words[index].phrase.names} == {"fr"} for index in nouns)
+    """Return whether all known nouns can be French and one must be. "Fish sauce" is not French for its "sauce"."""
+    languages = [{name.language for name in words[index].phrase.names} for index in nouns]
+    return {"fr"} in languages and all("fr" in options for options in languages if options)
 
 
 def _iter_tokens(folded: str) -> Iterator[ProductWord]:
