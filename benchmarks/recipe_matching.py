@@ -28,7 +28,7 @@ from pathlib import Path
 
 from benchmarks.matching import LabeledMatch, find_best_scores, label_judged_queries, open_shop
 from coopnode.common.units import UNITS_BY_CODE
-from coopnode.shopping.match_scoring import CONFIDENCE_WEIGHTS
+from coopnode.shopping.match_scoring import CONFIDENCE_WEIGHTS, MatchScore
 from coopnode.shopping.parser.models import LineQuantity
 from coopnode.shopping.parser.parse import parse_list
 from coopnode.shopping.recipe_lines import to_product_line
@@ -36,6 +36,7 @@ from coopnode.shopping.recipe_lines import to_product_line
 STOCK_SIZE = 600
 _TOP_MATCH_WEIGHT = 7
 """In fitting, the top match counts as much as the seven other products shown."""
+_FIXED_WEIGHTS = ("conflict", "uncertain_head", "typo", "synonym")
 _TOLERANCE = 0.02
 _CONDITION_WORDS = frozenset({"fresh", "ripe", "cold", "warm", "boiling", "large", "small", "good", "quality"})
 """Words that the labels count as part of a name, although no shop sells a separate product for them."""
@@ -95,6 +96,13 @@ def normalize_name(name: str) -> str:
     return "".join(re.sub("(?:ies|[iy]|es|e|s)$", "", word.replace("leaves", "leaf")) for word in words)
 
 
+def is_decided_by_name(score: MatchScore) -> bool:
+    """Return whether a different name proves a match wrong. It does not for a synonym or a variety."""
+    comparison = score.comparison
+    is_variety = comparison.extra_words and not (comparison.missing_words or score.is_outranked)
+    return not (score.is_plausible and (comparison.synonyms or is_variety))
+
+
 def has_labeled_amount(line: RecipeLine, quantity: LineQuantity | None) -> bool | None:
     """Return whether *quantity* is one that the labels state, or None if they state none."""
     values = [value for text in line.quantities if (value := _parse_label(text)) is not None]
@@ -134,8 +142,8 @@ def fit_weights(matches: Sequence[LabeledMatch]) -> dict[str, float]:
     for match in matches:
         features = tuple(round(match.score.features[name], 1) for name in CONFIDENCE_WEIGHTS)
         groups[features, match.is_correct] += 1 if match.rank else _TOP_MATCH_WEIGHT
-    weights = [0.0] * len(CONFIDENCE_WEIGHTS)
-    for index in list(range(len(weights))) * 200:
+    weights = list(CONFIDENCE_WEIGHTS.values())
+    for index in [index for index, name in enumerate(CONFIDENCE_WEIGHTS) if name not in _FIXED_WEIGHTS] * 60:
         gradient, curvature = -weights[index], 1.0
         for (features, is_correct), count in groups.items():
             if features[index]:
@@ -187,11 +195,10 @@ def main() -> None:
     with open_shop(listings) as shop:
         for line in [line for line in all_lines if line.digest[0] % 2 == options.held_out][: options.lines]:
             items = parse_list(line.text)
-            # The labels cannot tell whether a synonym or one of two alternatives is right.
             matches += [
                 LabeledMatch(score, stock[index] == normalize_name(line.name), rank)
                 for rank, (index, score) in enumerate(find_best_scores(shop, items[0]) if items else ())
-                if " or " not in line.name and not (score.comparison.synonyms and score.is_plausible)
+                if " or " not in line.name and is_decided_by_name(score)
             ]
             if normalize_name(line.name) not in stock:
                 continue

@@ -325,8 +325,11 @@ class _WordAlignment:
             return True
         if word.phrase.is_qualifier or word.text in _NEUTRAL_WORDS:
             return self._is_contradicted(word)
-        # A title in other words may well contradict a word that the thesaurus cannot translate.
-        return word.is_noun or bool(self._synonyms) or self._may_be_head(index) or self._has_rival(index, extras)
+        # An unknown word is forgiven only if the rest is beyond doubt: "guitar strings" must not buy string cheese.
+        unknown_extras = sum(not other.phrase.names for other in extras.values())
+        if self._synonyms or self._has_typo or unknown_extras > 1 or self._is_head_uncertain(extras):
+            return True
+        return word.is_noun or self._may_be_head(index) or self._has_rival(index, extras)
 
     def _is_contradicted(self, word: ProductWord) -> bool:
         """Return whether the title states a conflicting attribute. "Smoked salmon" is one concept but still smoked."""

@@ -15,20 +15,24 @@ from coopnode.catalog.search import tokenizer
 from coopnode.shopping.listing_comparison import ListingComparison, compare_listing
 
 CONFIDENCE_WEIGHTS = {
-    "intercept": 3.0,
+    "intercept": 2.24,
     "conflict": -5.0,
-    "missing_words": -2.0,
-    "neutral_words": 0.0,
+    "missing_words": -2.78,
+    "neutral_words": 0.16,
     "extra_nouns": -1.0,
-    "extra_words": -1.0,
+    "extra_words": -1.28,
     "uncertain_head": -1.0,
-    "reordered": 0.0,
+    "reordered": -1.03,
     "typo": -1.0,
     "synonym": -0.5,
-    "later_reading": 0.0,
-    "category_support": 1.0,
+    "later_reading": -1.25,
+    "category_support": 4.05,
+    "outranked": -1.92,
 }
-"""A logistic regression over `MatchScore.features`, fitted by `python -m benchmarks.recipe_matching --fit`."""
+"""A logistic regression over `MatchScore.features`, fitted by `python -m benchmarks.recipe_matching --fit`.
+
+The weights of conflicts, uncertain heads, typos and synonyms are set by hand, because the labels hardly cover them.
+"""
 _SIGNIFICANT_CRITERIA = 7
 """The leading part of `MatchScore.tier` that tells different products apart."""
 _MAX_ESTIMATED_CONFIDENCE = 99
@@ -46,6 +50,8 @@ class MatchScore:
     """Whether the line is the listing's GTIN, SKU or manufacturer part number."""
     category_support: float = 0.0
     """The share of the other plausible candidates that are in the listing's category."""
+    is_outranked: bool = False
+    """Whether another candidate is in a better tier."""
 
     @property
     def is_plausible(self) -> bool:
@@ -98,6 +104,7 @@ class MatchScore:
             "synonym": bool(comparison.synonyms),
             "later_reading": self.reading > 0,
             "category_support": self.category_support,
+            "outranked": self.is_outranked,
         }
 
     @property
@@ -129,6 +136,8 @@ def rank_listings(readings: Sequence[str], listings: Sequence[Mapping[str, Any]]
         else score
         for category, score in zip(categories, scores, strict=True)
     ]
+    best_tier = min((score.tier for score in scores), default=())
+    scores = [replace(score, is_outranked=score.tier > best_tier) for score in scores]
     return sorted(enumerate(scores), key=lambda item: _get_sort_key(item[1]))
 
 

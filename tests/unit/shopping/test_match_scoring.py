@@ -48,6 +48,7 @@ def score_title(text: str, title: str, /, **fields: Any) -> MatchScore:
         ("chocolat sans noisettes", "Chocolat noir", "Chocolat aux noisettes", "fr"),
         ("gluten-free bread", "Bread without gluten", "Bread", "en"),
         ("sugar", "Sugar", "Cola without sugar", "en"),
+        ("guitar strings", "Guitar strings, nylon", "Mozzarella String Snacks", "en"),
         ("fish sauce", "Thai fish sauce", "Fish fingers", "en"),
         ("oat milk", "Oat drink", "Whole milk", "en"),
         ("milk", "Vollmilch", "Hafermilch", "de"),
