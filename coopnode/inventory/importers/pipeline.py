@@ -16,12 +16,11 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
-from coopnode.inventory.importers.models import BadRow, ImportedListing, ReadContext, RowResult
 from coopnode.inventory.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
 from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
 
 with lazy_imports():
-    from coopnode.inventory.importers import price_tiers, reader, unread_columns
+    from coopnode.inventory.importers import models, price_tiers, reader, unread_columns
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
@@ -44,7 +43,7 @@ class FileReading:
         data_dir: DataDirectory,
         file: Path,
         format_name: str,
-        context: ReadContext,
+        context: models.ReadContext,
         report: ImportReport,
         now_ms: int,
     ) -> None:
@@ -76,14 +75,16 @@ class FileReading:
         ]
 
 
-def iter_valid_records(rows: Iterable[RowResult], report: ImportReport, updated_at_ms: int) -> Iterator[EncodedRecord]:
+def iter_valid_records(
+    rows: Iterable[models.RowResult], report: ImportReport, updated_at_ms: int
+) -> Iterator[EncodedRecord]:
     """Validate rows and yield their draft records, counting every row in `report`."""
     from coopnode.inventory.importers.patches import encode_rows
 
     for row, records in encode_rows(rows, updated_at_ms):
-        if isinstance(row, ImportedListing):
+        if isinstance(row, models.ImportedListing):
             report.imported += 1
-        elif isinstance(row, BadRow):
+        elif isinstance(row, models.BadRow):
             report.add_bad_row(row.describe())
         else:
             report.skipped += 1

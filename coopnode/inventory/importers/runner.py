@@ -17,9 +17,9 @@ from coopnode import __version__
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.inventory.importers import pipeline
-from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.rpc_schemas import (
     AddImportRows,
     BeginImport,
@@ -32,6 +32,9 @@ from coopnode.inventory.rpc_schemas import (
     PreviewImport,
     UndoImport,
 )
+
+with lazy_imports():
+    from coopnode.inventory.importers import models
 
 
 class RpcExecutor(Protocol):
@@ -128,7 +131,7 @@ def _prepare(
     on_rows: Callable[[int], None],
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
-    outcome, context = ImportOutcome(), ReadContext(options.currency, started.country)
+    outcome, context = ImportOutcome(), models.ReadContext(options.currency, started.country)
     report, row_count = outcome.report, 0
     reading = pipeline.FileReading(data_dir, file, options.format_name, context, report, started.now_ms)
     # An invalid row may be one of the products that seem to be missing.
