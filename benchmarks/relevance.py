@@ -34,7 +34,7 @@ def benchmark_relevance() -> Iterator[BenchmarkResult]:
     judged = load_queries(all_products)
     for name, engine in (
         ("SQLite FTS5, default settings", _index_with_fts5),
-        ("tantivy, default settings", _index_with_tantivy),
+        ("tantivy, BM25 with a stemmer", _index_with_tantivy),
         ("coopnode", _index_with_coopnode),
     ):
         with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
@@ -117,8 +117,8 @@ def _index_with_fts5(all_products: Sequence[JudgedProduct], directory: Path) -> 
 
 def _index_with_tantivy(all_products: Sequence[JudgedProduct], directory: Path) -> SearchFunction:
     builder = tantivy.SchemaBuilder()
-    builder.add_text_field("title")
-    builder.add_text_field("body")
+    builder.add_text_field("title", tokenizer_name="en_stem")
+    builder.add_text_field("body", tokenizer_name="en_stem")
     builder.add_unsigned_field("number", fast=True)
     index = tantivy.Index(builder.build(), str(directory))
     writer = index.writer(30_000_000, 1)

@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable
 from decimal import Decimal
 from fractions import Fraction
+from functools import lru_cache
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
@@ -119,6 +120,7 @@ def parse_amount(text: str, currency: str) -> int:
     return parse_price(digits, currency) * (1 if digits == text.strip() else -1)
 
 
+@lru_cache(maxsize=4_096, typed=True)  # A page of search results formats forty prices.
 def format_minor(price_minor: ExactNumber, currency: str, base_quantity: int = 1) -> str:
     """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD".
 

@@ -37,11 +37,11 @@ from coopnode.storage.trie.scan import ScanBatch
 log = logging.getLogger(__name__)
 
 COMMIT_DELAY_S = 0.05
-"""How long changes are batched before they become searchable. A commit takes about 20 ms."""
+"""How long changes are batched while they keep coming. A single change is committed at once, in about 20 ms."""
 RETRY_DELAY_S = 5.0
 """Delay before retrying after an index failure, which is usually a full disk."""
 MAX_COMMIT_TIME_SHARE = 0.25
-"""Maximum share of the writer thread's time spent on index commits. Slow disks get larger batches."""
+"""Maximum share of a busy writer thread's time spent on index commits. Slow disks get larger batches."""
 REFRESH_DELAYS_S = (5.0, 30.0)
 """Delays after the last commit at which to pick up background merges.
 
@@ -92,7 +92,7 @@ class SearchIndexer:
         """While catching up, the sequence number up to which the index has no gaps; otherwise None."""
         self._sellers_loaded = False
         """Whether stock and locations, which are held only in memory, have been loaded since startup."""
-        self._commit_duration_s = self._snapshot_due_s = 0.0
+        self._snapshot_due_s = 0.0
         self._is_broken = False
         """Whether indexing a change has failed, so that the index must catch up from the database."""
         self._dirty = asyncio.Event()
@@ -159,18 +159,19 @@ class SearchIndexer:
         """Index incoming changes until an error occurs."""
         assert self._run_on_writer is not None
         await self.catch_up()
+        clock, resume_at_s = asyncio.get_running_loop().time, 0.0
         while not self._is_broken:
             await self._save_stock_snapshots()
             await self._wait_for_changes()
             if self._deferred:
                 await self._run_steps(self._deferred_steps())
-            await asyncio.sleep(
-                min(max(COMMIT_DELAY_S, self._commit_duration_s * (1 / MAX_COMMIT_TIME_SHARE - 1)), 2.0)
-            )
+            await asyncio.sleep(max(resume_at_s - clock(), COMMIT_DELAY_S if len(self._jobs) > 1 else 0))
             await self._apply_category_mappings()
-            started_s = asyncio.get_running_loop().time()
+            started_s = clock()
             await self._run_on_writer(self._commit)
-            self._commit_duration_s = asyncio.get_running_loop().time() - started_s
+            duration_s = clock() - started_s
+            if self._jobs or self._dirty.is_set() or duration_s > COMMIT_DELAY_S:
+                resume_at_s = clock() + min(max(COMMIT_DELAY_S, duration_s * (1 / MAX_COMMIT_TIME_SHARE - 1)), 2.0)
 
     async def _apply_category_mappings(self) -> None:
         """Reindex the catalogs whose category mappings have changed, unless that was done too recently."""

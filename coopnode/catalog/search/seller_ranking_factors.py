@@ -34,6 +34,7 @@ class _SignalsSnapshot:
 
     loaded_at_ms: int
     block_id: bytes
+    weights: ranking.RankingWeights
     sellers: dict[bytes, SellerSignals]
     by_hex: dict[str, SellerSignals]
     sellers_by_score: Mapping[int, Sequence[str]]
@@ -71,7 +72,7 @@ class SellerSignalsCache:
                 for member_id, signals in snapshot.sellers.items()
             }
         return RankingContext(
-            weights=ranking.get_weights(state.policy),
+            weights=snapshot.weights,
             seed=ranking.derive_daily_seed(state.block_id, now_ms // _DAY_MS),
             sellers=sellers,
             sellers_by_score=snapshot.sellers_by_score,
@@ -112,5 +113,5 @@ def _load_signals(tx: Transaction, state: CoopState, now_ms: int) -> _SignalsSna
     }
     by_hex = {member_id.hex(): signals for member_id, signals in sellers.items()}
     features = {seller: (len(signals.criteria), signals.age_ms, None, 0) for seller, signals in by_hex.items()}
-    sellers_by_score = group_sellers_by_score(ranking.get_weights(state.policy), features)
-    return _SignalsSnapshot(now_ms, state.block_id, sellers, by_hex, sellers_by_score)
+    weights = ranking.get_weights(state.policy)
+    return _SignalsSnapshot(now_ms, state.block_id, weights, sellers, by_hex, group_sellers_by_score(weights, features))

@@ -7,8 +7,9 @@ neither its subject nor part of a scoring pair, so repetition can only cost poin
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from functools import lru_cache
-from itertools import pairwise
+from itertools import pairwise, repeat
 from operator import add
 
 from coopnode.catalog.search import tokenizer
@@ -61,10 +62,12 @@ def analyze_title(title: str, language: str) -> tuple[list[str], str, int]:
     """Return a title's words and measures, its derived terms separated by spaces, and its length for ranking."""
     folded = tokenizer.fold_text(title)
     words = folded.split()
-    if "".join(words).isalpha() and _FUNCTION_WORDS.isdisjoint(words):
+    is_plain = "".join(words).isalpha()
+    if is_plain and _FUNCTION_WORDS.isdisjoint(words):
         content, terms, nouns = words, "", words  # Most titles of everyday goods, at a third of the cost.
     else:
-        words, content, terms, nouns = _scan_title(folded, get_stop_words(title))
+        tokens = zip(repeat(""), words) if is_plain else tokenizer.scan_text(folded)
+        words, content, terms, nouns = _scan_title(tokens, get_stop_words(title))
     for match in find_free_from(folded):
         terms += f" {ABSENT}{to_key(match[1])}"
     keys = [word.rstrip("s") or word for word in content]
@@ -76,13 +79,15 @@ def analyze_title(title: str, language: str) -> tuple[list[str], str, int]:
     return words, terms, len(content)
 
 
-def _scan_title(folded: str, stop_words: frozenset[str]) -> tuple[list[str], list[str], str, list[str]]:
+def _scan_title(
+    tokens: Iterable[tuple[str, str]], stop_words: frozenset[str]
+) -> tuple[list[str], list[str], str, list[str]]:
     """Return (words, words other than stop words, derived terms, candidates for the subject)."""
     words: list[str] = []
     content: list[str] = []
     nouns: list[str] = []
     terms, negation, last_negation, is_detail = "", "", "", False
-    for sizes, word in tokenizer.scan_text(folded):
+    for sizes, word in tokens:
         if sizes:
             negation = last_negation = ""
             for token, number in read_sizes(sizes):

@@ -234,8 +234,8 @@ async def respond_from_snapshot(
             return etag, None, "", []
         if to_json_ld is not None and content_type:
             return etag, to_json(to_json_ld(value)), "", []
-        ages_s = response_cache.insert_age_placeholders(value) if cacheable else []
-        return etag, to_json(value), build_link_header(request, value), ages_s
+        text, ages_s = response_cache.insert_age_placeholders(to_json(value)) if cacheable else (to_json(value), [])
+        return etag, text, build_link_header(request, value), ages_s
 
     etag, text, link_header, ages_s = await node.read(read_snapshot)
     if text is None:

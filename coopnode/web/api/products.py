@@ -197,7 +197,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
         unit_price_from=params.unit_price_from,
         unit_price_to=params.unit_price_to,
         grouping=ProductGrouping(params.grouping),
-        group_variants=params.grouping != ProductGrouping.NONE,
+        group_variants=params.grouping != "none",
         limit=params.limit,
         cursor=params.cursor,
         facets=bool(params.facets),

@@ -7,13 +7,12 @@ logged-in users and responses forwarded from other nodes are never cached.
 
 from __future__ import annotations
 
+import re
 from collections import OrderedDict
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from itertools import zip_longest
-from typing import Any
 
-import msgspec
 from aiohttp import ETag, hdrs, web
 from aiohttp.typedefs import Middleware
 
@@ -30,7 +29,7 @@ Pages contain text such as "4 min ago", so they expire sooner.
 """
 AGE_PLACEHOLDER = "\0"
 """Stands in for an `age_s` value in a cached body. Never occurs in JSON or HTML output."""
-_RAW_PLACEHOLDER = msgspec.Raw(AGE_PLACEHOLDER.encode())
+_AGE_PATTERN = re.compile(r'"age_s":(?<=[{,]"age_s":)(\d+)')  # Cannot match in a string, where quotes are escaped.
 _CACHED_HEADERS = (hdrs.CONTENT_TYPE, hdrs.LINK, *responses.NOT_MODIFIED_HEADERS)
 
 
@@ -176,24 +175,7 @@ def fill_age_placeholders(response: web.Response) -> web.Response:
     return result
 
 
-def insert_age_placeholders(value: Any) -> list[int]:
-    """Replace each `age_s` (data age in seconds) in a payload with a placeholder, in place, for caching.
-
-    Returns the replaced values in serialization order.
-    """
-    ages: list[int] = []
-    _extract_ages(value, ages)
-    return ages
-
-
-def _extract_ages(value: Any, ages: list[int]) -> None:
-    if isinstance(value, list):
-        for item in value:
-            _extract_ages(item, ages)
-    elif isinstance(value, dict):
-        for name, item in value.items():
-            if isinstance(item, (dict, list)):
-                _extract_ages(item, ages)
-            elif name == "age_s" and isinstance(item, int):
-                ages.append(item)
-                value[name] = _RAW_PLACEHOLDER
+def insert_age_placeholders(json_text: str) -> tuple[str, list[int]]:
+    """Replace each `age_s` (data age in seconds) in compact JSON with a placeholder, and return the replaced values."""
+    parts = _AGE_PATTERN.split(json_text)
+    return f'"age_s":{AGE_PLACEHOLDER}'.join(parts[::2]), list(map(int, parts[1::2]))

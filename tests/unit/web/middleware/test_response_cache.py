@@ -86,8 +86,8 @@ async def test_requests_with_cookies_bypass_the_cache(node: RunningNode, searche
 
 
 def make_cached(value: object, created_ms: int) -> CachedResponse:
-    ages = response_cache.insert_age_placeholders(value)
-    body = msgspec.json.encode(value)
+    text, ages = response_cache.insert_age_placeholders(msgspec.json.encode(value).decode())
+    body = text.encode()
     return CachedResponse(
         body.split(response_cache.AGE_PLACEHOLDER.encode()),
         ages,
