@@ -93,7 +93,7 @@ class TextQuery:
         self._subject = self._score_subject(expansions, shares)
         self._add_adjacency_bonuses(expansions)
         self._code = self._score_code(is_one_seller)
-        is_only_code = self._code.queries and not parsed.words  # An SKU may start with a minus sign.
+        is_only_code = self._code.queries and " " not in parsed.text  # An SKU may start with a minus sign.
         self.excluded = [] if is_only_code else [self._match_excluded(word) for word in parsed.excluded]
         """Listings that have what the buyer does not want."""
         self._phrases = [query for phrase in parsed.phrases for query in self._iter_phrase_queries(phrase)]

@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 
 from coopnode.catalog.models import ListingHit
 from coopnode.catalog.search.index import MAX_RESULT_WINDOW, CorruptIndexError, SearchIndex
+from coopnode.catalog.search.query_parser import parse_query
 from coopnode.protocol.encoding import encode
 
 ANNA, BERT = b"A" * 20, b"B" * 20
@@ -228,7 +229,9 @@ def test_arbitrary_listing_is_indexed_and_found_by_sku(reusable_index: SearchInd
     reusable_index.add_listings(ANNA, [(key.encode(), encode_listing(title))], is_new=True)
     reusable_index.commit(1)
     assert [hit.sku for hit in reusable_index.search("").hits] == [key]
-    if any(char.isascii() and char.isalnum() for char in key):
+    parsed = parse_query(key)
+    is_exclusion = parsed.excluded and " " in parsed.text  # "a -b" asks for listings without "b".
+    if any(char.isascii() and char.isalnum() for char in key) and not is_exclusion:
         assert [hit.sku for hit in reusable_index.search(key).hits] == [key]
 
 
