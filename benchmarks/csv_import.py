@@ -60,7 +60,7 @@ def benchmark_csv_import(count: int) -> Iterator[BenchmarkResult]:
         rival_rates: list[float | None] = [count / seconds for seconds in _measure_meilisearch(path)]
     rival_rates = rival_rates or [None, None]
     waits_ms = sorted(wait_s * 1_000 for wait_s in first.sale_waits_s)
-    for row in (
+    for name, value, unit, baseline, baseline_name in (
         ("CSV to searchable", count / first.seconds, "rows/s", rival_rates[0], "rows/s of Meilisearch"),
         ("  by CPU time", count / first.cpu_seconds, "rows/s", rival_rates[1], "rows/s of Meilisearch"),
         ("  command's peak memory", first.command_memory_mb, "MB", small.command_memory_mb, "MB for a tenth"),
@@ -70,7 +70,7 @@ def benchmark_csv_import(count: int) -> Iterator[BenchmarkResult]:
         ("    records published", changed.output["published_records"], "records", count / 100, "changed"),
         ("  unchanged file", count / same.seconds, "rows/s", count / same.cpu_seconds, "rows/s by CPU time"),
     ):
-        yield BenchmarkResult(*row, params)
+        yield BenchmarkResult(name, value, unit, baseline, baseline_name, params)
 
 
 async def _run_imports(directory: Path, count: int) -> list[ImportRun]:

@@ -53,9 +53,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         errors = FormErrors()
         with errors.catch():
             await admin.node.execute(MapCategories(_read_choices(form)))
-            kept = {name: request.query[name] for name in ("q", "page") if request.query.get(name)}
-            return see_other(f"{PATH}?{urlencode(kept | {'done': 'saved'})}")
-        return await render(request, form, errors)
+        if errors:
+            return await render(request, form, errors)
+        kept = {name: request.query[name] for name in ("q", "page") if request.query.get(name)}
+        return see_other(f"{PATH}?{urlencode(kept | {'done': 'saved'})}")
 
     yield admin.page_route(PATH, show_categories, Permission.PRODUCTS_READ)
     yield admin.form_route(PATH, save_mappings, Permission.PRODUCTS_WRITE)

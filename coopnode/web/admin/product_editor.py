@@ -14,6 +14,7 @@ from coopnode.catalog import barcode_lookup
 from coopnode.catalog.barcode_lookup import BarcodeLookupResult
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
+from coopnode.catalog.variants import MAX_OPTIONS
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
@@ -24,7 +25,7 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.images import ImageUploader
 from coopnode.web.admin.inventory import EDITOR_PATH, list_categories
-from coopnode.web.admin.product_form import MAX_OPTIONS, ProductForm, format_listing
+from coopnode.web.admin.product_form import ProductForm, format_listing
 from coopnode.web.middleware.redirects import see_other
 
 MAX_FORM_BYTES = 4 * MAX_IMAGE_BYTES

@@ -16,7 +16,7 @@ from coopnode.inventory.rpc_schemas import RemoveListing, UpdateProducts
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
-from tests.unit.web.harness import running_node
+from tests.unit.web.harness import MemberNode, running_node
 
 HONEY = {"title": "Honey", "price_minor": 600, "currency": "EUR", "tax_included": False}
 SALE = DatedPrice(400, "EUR", date(2030, 7, 1), date(2030, 7, 7), is_sale=True)
@@ -55,7 +55,7 @@ def test_sale_covers_whole_days_in_the_sellers_time_zone(shop: ImportingShop) ->
 async def test_node_catches_up_when_it_starts(shop: ImportingShop) -> None:
     assert get_price_at(shop, "2030-07-02T00:00") == 400
     set_clock(shop, "2030-08-01T00:00")
-    async with running_node(shop.net["anna"]), asyncio.timeout(60):
+    async with running_node(MemberNode(shop.context, shop.net["anna"].lock)), asyncio.timeout(60):
         while shop.get_listings()["H"]["price_minor"] != 600:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
