@@ -30,11 +30,13 @@ _TOKEN_PATTERN = re.compile(
     r"((?=\d)\d+[ -]?(?:pcs?|pieces?|pack|pk|ct|count|stk|stuck|er[ -]?pack)\b"
     r"|(?:pack of|lot de|(?<=, )(?:box|bag|set) of) \d+\b)"
     rf"|(?<![^\W\d]-)({measures.SIZES_PATTERN.pattern})(?!-\d+-|-\d{{4}})"
-    r"|(w/o?(?= )|[\w\u0900-\u0e7f]+(?:(?:-|(?<=\d)[./](?=\d))\w+)*(?:\++(?!\w)|#)?|[+<>≤≥→*★]|[,;:(|–]|(?<= )-(?= ))"
+    r"|(w/o?(?= )|[\w\u0900-\u0e7f]+(?:(?:-|(?<=\d)[./](?=\d))\w+)*(?:\++(?!\w)|#)?"
+    r"|[+<>≤≥→*★\u2212]|[,;:(|–]|(?<= )-(?= ))"
     r"(?:'s\b)?"
 )
 _FIRST_SIGN = re.compile("[^a-z ]|pack of|lot de")
 _BOLT_SIZE = re.compile(r"\b(m\d\d?)x(?=\d)")
+_MINUS = re.compile(r"(?<!\S)-(?=\d)")
 _SEPARATORS = frozenset(",;:(|–-")
 _RELATIONS = {
     word: relation
@@ -60,7 +62,7 @@ _KINDS = {
         COLOR: _COLORS,
         MATERIAL: _MATERIALS,
         QUALITY: _QUALITIES,
-        CODE: "xs xl xxl xxxl aa aaa ii iii iv",
+        CODE: "xs xl xxl xxxl aa aaa ii iii iv \u2212",
     }.items()
     for word in words.split()
 }
@@ -156,7 +158,7 @@ def _read_terms(text: str) -> list[Term]:
 @lru_cache(maxsize=4_096)
 def _scan(text: str) -> tuple[tuple[str, str, str], ...]:
     """Split text into tokens of (piece count, sizes, word or sign), of which two are empty."""
-    return tuple(_TOKEN_PATTERN.findall(_BOLT_SIZE.sub(r"\1 x ", text)))
+    return tuple(_TOKEN_PATTERN.findall(_BOLT_SIZE.sub(r"\1 x ", _MINUS.sub("\u2212", text))))
 
 
 @lru_cache(maxsize=16_384)

@@ -35,6 +35,10 @@ def test_no_false_merges_in_judged_pairs() -> None:
     assert recall > 0.75
 
 
+def test_minus_sign_makes_another_product() -> None:
+    assert get_id("Sleeping bag -10 °C") == get_id("Sleeping bag \u221210 °C") != get_id("Sleeping bag 10 °C")
+
+
 def test_product_id_records_its_basis() -> None:
     assert product_identity.get_match_kind(get_id("Pen", gtin="96385074")) is ProductMatchKind.GTIN
     assert product_identity.get_match_kind(get_id("Pen", "C62", 5_000, gtin="96385074")) is ProductMatchKind.GTIN
