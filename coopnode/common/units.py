@@ -58,16 +58,16 @@ class UnitAlias:
 _KG, _L, _M, _M2, _PIECE = BaseUnit
 # Lookup ignores case and accents, so each name is listed once.
 _UNIT_TABLE: tuple[tuple[str, BaseUnit | None, int, str], ...] = (
-    ("KGM", _KG, 1_000_000, "kg kgs kilo kilos kilogram kilograms kilogramm kilogramme kilogrammes кг"),
+    ("KGM", _KG, 1_000_000, "kg kgs kilo kilos kilogram kilograms kilogramm kilogramme kilogrammes кг كغ كجم"),
     ("GRM", _KG, 1_000, "g gr gram grams gramm gramme grammes г гр"),
     ("TNE", _KG, 1_000_000_000, "t tonne tonnes tonnen"),
     ("DTN", _KG, 100_000_000, "dt doppelzentner quintal quintaux"),
     ("LBR", _KG, 453_592, "lb lbs pound pounds"),
     ("ONZ", _KG, 28_350, "oz ounce ounces unze unzen once onces"),
-    ("LTR", _L, 1_000_000, "l ltr litre litres liter liters litern л"),
+    ("LTR", _L, 1_000_000, "l ltr litre litres liter liters litern л لتر"),
     ("DLT", _L, 100_000, "dl decilitre decilitres deciliter deziliter"),
     ("CLT", _L, 10_000, "cl centilitre centilitres centiliter zentiliter"),
-    ("MLT", _L, 1_000, "ml millilitre millilitres milliliter milliliters мл"),
+    ("MLT", _L, 1_000, "ml millilitre millilitres milliliter milliliters мл مل"),
     ("HLT", _L, 100_000_000, "hl hectolitre hectolitres hektoliter"),
     ("MTQ", _L, 1_000_000_000, "m³ cbm kubikmeter"),
     ("PTI", _L, 568_261, "pt pint pints"),

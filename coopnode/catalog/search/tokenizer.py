@@ -21,6 +21,17 @@ _TRANSLITERATIONS = str.maketrans(
     | {chr(zero + digit): str(digit) for zero in (0x660, 0x6F0) for digit in range(10)}
 )  # Characters that have no Unicode decomposition but a customary plain spelling.
 _ARABIC_ARTICLE = re.compile(r"\b(?:[وبكف]?ال|لل)(?=\w{3})")
+_UNIT_SYMBOLS = {
+    name: symbol
+    for symbol, names in {
+        "kg": "公斤 千克 كغ كجم كيلو",
+        "g": "克 غ جم غرام جرام",
+        "l": "升 لتر",
+        "ml": "毫升 مل",
+    }.items()
+    for name in names.split()
+}
+_NON_LATIN_UNIT = re.compile(rf"(?<=\d) ?({'|'.join(_UNIT_SYMBOLS)})\b")
 _IDEOGRAPHS = re.compile("([\u3041-\u30ff\u3400-\u9fff\uac00-\ud7a3\uf900-\ufaff])")
 _LETTER = r"[\w\u0900-\u0e7f]"  # Includes the vowel signs of Indic scripts and Thai.
 _TOKEN_PATTERN = re.compile(
@@ -34,7 +45,7 @@ def fold_text(text: str) -> str:
     """Remove case, diacritics and compatibility forms from *text*.
 
     Han, kana and Hangul are written with few or no spaces, so each character becomes a separate word. Arabic words lose
-    their article.
+    their article. Chinese and Arabic units become their symbols.
     """
     if text.isascii():
         return text.lower()
@@ -42,6 +53,7 @@ def fold_text(text: str) -> str:
     if plain.isascii():
         return plain
     plain = _ARABIC_ARTICLE.sub("", unicodedata.normalize("NFC", plain.translate(_TRANSLITERATIONS)))
+    plain = _NON_LATIN_UNIT.sub(lambda match: f" {_UNIT_SYMBOLS[match[1]]}", plain)
     return _IDEOGRAPHS.sub(r" \1 ", plain)
 
 
