@@ -28,10 +28,11 @@ _TITLE_UNITS = frozenset({"KGM", "GRM", "LBR", "ONZ", "LTR", "CLT", "MLT", "PTI"
 _PIECES = re.compile(
     r"\b(?:box|pack|packet|bag|set|carton|lot|boite|paquet|packung|beutel|dose|net|filet"
     r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
-    r"|\b(\d{1,5}) ?(?:pieces|pcs|pc|count|ct|stuck|stk|er pack|er packung|pieces?)\b"
-    r"|(?<=[a-z]{3} )x (\d{1,3})$"
+    r"|\b(\d{1,5}) ?(?:pcs|pc|count|ct|stuck|stk|pack|pk|er pack|er packung|pieces?)\b"
 )
-"""Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack", "œufs x6"."""
+"""Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack", "6-pack"."""
+_TRAILING_COUNT = re.compile(r"[^\W\d_]{3},? (?:[x×] ?|X )(\d{1,3})$")
+"""Matches the count in "Œufs x6", but not the model number in "Laptop X13"."""
 _COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
 """Matches a count with its unit in a normalized title: "9 rolls", "500 sheets", "3 paar"."""
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
@@ -258,7 +259,9 @@ def _count_pieces(listing: Mapping[str, Any], contents: BaseAmount | None, requi
     if _SET.search(title):
         return 1
     if match := _PIECES.search(title):
-        return max(int(match[1] or match[2] or match[3]), 1)
+        return max(int(match[1] or match[2]), 1)
+    if match := _TRAILING_COUNT.search(listing["title"].lower() if listing["title"].isupper() else listing["title"]):
+        return max(int(match[1]), 1)
     if multipack := _MULTIPACK.search(title):  # "yoghurt, 4 x 125 g"
         return max(int(multipack[1]), 1)
     for number, word in _COUNTED.findall(title):  # "tea, 20 bags"
