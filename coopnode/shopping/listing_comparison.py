@@ -20,7 +20,7 @@ from coopnode.catalog.search.stemming import LANGUAGES, stem_word
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.common.units import find_unit
 from coopnode.shopping.match_models import EXCLUSION_SIGN
-from coopnode.shopping.product_text import ProductText, ProductWord, WordRole, analyze_text
+from coopnode.shopping.product_text import HEAD_FIRST_LANGUAGES, ProductText, ProductWord, WordRole, analyze_text
 
 _MIN_TYPO_SIMILARITY = 80
 """In percent."""
@@ -86,7 +86,8 @@ class _WordAlignment:
         self._text, self._listing = text, listing
         language = listing.get("language", "")[:2].lower()
         self._language = language
-        self._line, self._title = analyze_text(text), analyze_text(listing["title"], language)
+        self._line = analyze_text(text, None, "" if language in LANGUAGES else language)
+        self._title = analyze_text(listing["title"], language)
         self._links: list[set[int]] = [set() for _ in self._line.words]
         """For each word of the line, the indexes of its counterparts in the title."""
         self._synonyms: list[str] = []
@@ -115,6 +116,10 @@ class _WordAlignment:
             for word in extras.values()
             if word.is_noun and word.role is WordRole.MAIN and not self._is_head_phrase(word)
         }
+        unrequested = sum(  # "Sugar-free cola" for "cola"
+            word.role in (WordRole.WITH, *_NEGATIONS) and index not in self._linked
+            for index, word in enumerate(self._title.words)
+        )
         main_links = ([at for at in links if self._title.words[at].role is WordRole.MAIN] for links in self._links)
         order = [
             min(links)
@@ -130,7 +135,7 @@ class _WordAlignment:
             are_attributes_missing=bool(missing)
             and all(words[index].phrase.is_qualifier or words[index].role in _NEGATIONS for index in missing),
             extra_nouns=len(foreign_nouns),
-            extra_words=len(extras),
+            extra_words=len(extras) + unrequested,
             is_head_uncertain=self._is_head_uncertain(extras),
             inversions=0 if self._synonyms else sum(first > second for first, second in combinations(order, 2)),
             has_typo=self._has_typo,
@@ -149,7 +154,8 @@ class _WordAlignment:
             if not word.number:
                 yield self._stem(word.text), (index,)
         for index, (first, second) in enumerate(pairwise(text.words)):
-            if first.role is second.role and not first.number:
+            is_rating = first.text == first.number and second.text.isalpha()  # "2700 K"
+            if first.role is second.role and (is_rating or not first.number):
                 yield self._stem(first.text + second.text), (index, index + 1)
 
     def _link_words(self) -> None:
@@ -344,7 +350,7 @@ class _WordAlignment:
         if line.words[index].text.endswith(("ed", "ly")):
             return False
         languages = {name.language for name in line.words[line.head].phrase.names}
-        return self._language not in ("de", "fr") and (not languages or "en" in languages)
+        return self._language not in ("de", *HEAD_FIRST_LANGUAGES) and (not languages or "en" in languages)
 
     def _has_rival(self, index: int, extras: Mapping[int, ProductWord]) -> bool:
         """Return whether the title has another word in place of an unknown one: "Norvik drill" for "Acme drill"."""

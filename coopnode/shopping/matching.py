@@ -20,6 +20,7 @@ from coopnode.shopping.match_models import LineMatch, LinePreference, MatchedPro
 from coopnode.shopping.match_scoring import MatchScore, rank_listings, score_listing
 from coopnode.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.shopping.parser.models import ShoppingListLine
+from coopnode.shopping.parser.parse import parse_line
 from coopnode.shopping.product_text import WordRole, analyze_text
 from coopnode.storage import Transaction
 
@@ -40,6 +41,7 @@ _SIZE_REASONS = {
     PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
 }
 _LEADING_COUNT = re.compile(r"\W*\d+ ?[x×]? ")
+_COUNT_OR_MODEL = re.compile(r"(?<!\S)[xX]\d+\b")
 _QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
 
 
@@ -76,6 +78,10 @@ class ShoppingListMatcher:
         candidates = self.find_candidates(tx, catalog, [line.code], filters) if line.code else []
         if not (candidates := [candidate for candidate in candidates if candidate.score.by_code]):
             candidates = self.find_candidates(tx, catalog, readings, filters)
+        if (model_line := _read_count_as_model(line, candidates)) is not None:
+            match = self.match_line(tx, catalog, model_line, preference, filters)
+            # Preferences are stored under the words as parsed.
+            return replace(match, line=replace(model_line, words=line.words))
         scored = [
             (product, candidate.score)
             for candidate in candidates
@@ -184,6 +190,24 @@ class ShoppingListMatcher:
 def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, Json]]) -> list[ScoredCandidate]:
     ranking = rank_listings(readings, [listing for _, listing in hits])
     return [ScoredCandidate(*hits[index], score) for index, score in ranking]
+
+
+def _read_count_as_model(line: ShoppingListLine, candidates: Sequence[ScoredCandidate]) -> ShoppingListLine | None:
+    """Return the line with "x13" as a model number if the catalog shows that it is one, and otherwise None.
+
+    "Oat milk x2" is a count and "laptop X13" a model. In upper case, any model of the series is evidence enough.
+    """
+    token = _COUNT_OR_MODEL.search(line.raw)
+    if token is None or token[0] in line.words.split():
+        return None
+    titles = (candidate.listing["title"] for candidate in candidates if candidate.score.is_plausible)
+    models = {model for title in titles for model in _COUNT_OR_MODEL.findall(title) if model.isupper()}
+    if not (token[0].upper() in models or (models and token[0].isupper())):
+        return None
+    rest = parse_line(line.raw[: token.start()] + line.raw[token.end() :])
+    if rest is None:
+        return None
+    return replace(line, words=f"{rest.words} {token[0]}", quantity=rest.quantity, pack_size=rest.pack_size)
 
 
 def _list_queries(readings: Sequence[str]) -> list[str]:
@@ -354,7 +378,9 @@ def _check_pack_sizes(
             if not pack_counts.has_pack_size(product.best_offer.listing, size)
         }
     is_binding = line.pack_size is not None and (is_length or _is_counted_directly(line))
-    min_surplus = min((_get_surplus_ratio(required, product) for product in available), default=1.0)
+    sized = [product for product in products if product.best_offer.pack.size_source is not PackSizeSource.UNKNOWN]
+    comparable = [product for product in sized if product.best_offer.is_available] or sized
+    min_surplus = min((_get_surplus_ratio(required, product) for product in comparable), default=1.0)
     rejections = {}
     for product in products:
         pack = product.best_offer.pack

@@ -44,6 +44,14 @@ _PREPOSITIONS = {
     )
     for word in words.split()
 }
+_TRANSLATED_PREPOSITIONS = {
+    "es": {"con": "with", "para": "for", "sin": "without"},
+    "it": {"con": "with", "per": "for", "senza": "without"},
+    "pt": {"com": "with", "para": "for", "sem": "without"},
+    "ar": {"مع": "with", "بدون": "without", "بلا": "without"},
+}
+"""These count only for a listing in that language, because elsewhere they are ordinary words: "chili con carne"."""
+HEAD_FIRST_LANGUAGES = frozenset({"fr", *_TRANSLATED_PREPOSITIONS})
 _DIRECTION_WORDS = frozenset({"to", "auf", "zu", "nach", "vers"})
 _IGNORED_WORDS = STOP_WORDS | _DIRECTION_WORDS | {"x"}
 _ACCESSORIES = frozenset(
@@ -62,6 +70,8 @@ _REWRITES = tuple(
         (r"\b([a-z])-(?=\d)", r"\1"),
         (r"\b[dl]'", "de "),
         (r"(?<=\d) plus\b", "+"),
+        (r"\b([a-z])#", r"\1sharp"),
+        (r"(?<=\d)(?:er)?[ -]?(?:pack|pk|pcs|stuck|stk)\b", ""),
         (r" \+ |\bw/(?!o\b)", " with "),
         (r"\bw/o\b", " without "),
         (r" ?(?:->|→) ?", " to "),
@@ -71,6 +81,9 @@ _REWRITES = tuple(
         (r"\b([^\W\d]{3,})(?:[ -]free\b(?![ -](?:range|standing|run))|frei(?:e[rsnm]?)?\b)", r"\1 free"),
     )
 )
+_TRAILING_COUNT = re.compile(r"(?<=[^\W\d_]{3}) x(\d{1,3})$")
+"""In a title, "x6" is a piece count. A model number has a capital."""
+_MINUS_SIGNS = (" -", " \u2212")
 _CLAUSE_BREAK = re.compile(r",(?!\d)|(?<!\d),|[;:()\[\]|]| [-\u2013\u2014] ")
 
 
@@ -118,9 +131,14 @@ class ProductText:
 
 
 @lru_cache(maxsize=4_096)
-def analyze_text(text: str, language: str | None = None) -> ProductText:
-    """Analyze a title in its *language* ("" if unknown), or a shopping list line in any language (None)."""
-    folded = tokenizer.fold_text(text)
+def analyze_text(text: str, language: str | None = None, grammar: str = "") -> ProductText:
+    """Analyze a title in its *language* ("" if unknown), or a shopping list line in any language (None).
+
+    A line in a language that the thesaurus lacks cannot be recognized, so *grammar* names the language to assume.
+    """
+    folded = tokenizer.fold_text(text if language is None else _TRAILING_COUNT.sub(r" \1", text))
+    if translations := _TRANSLATED_PREPOSITIONS.get(language or grammar):
+        folded = " ".join(translations.get(word, word) for word in folded.split())
     for pattern, replacement in _REWRITES:
         folded = pattern.sub(replacement, folded)
     tokens = list(_iter_tokens(folded))[:MAX_WORDS]
@@ -136,7 +154,7 @@ def analyze_text(text: str, language: str | None = None) -> ProductText:
     )
     main = [index for index, word in enumerate(words) if word.role is WordRole.MAIN and not word.is_identifier]
     nouns = [index for index in main if words[index].is_noun]
-    is_head_first = language == "fr" or (not language and _is_french(words, nouns))
+    is_head_first = (language or grammar) in HEAD_FIRST_LANGUAGES or (not language and _is_french(words, nouns))
     candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
     head = candidates[0 if is_head_first else -1] if candidates else None
     return ProductText(tuple(words), head, directions, is_head_first)
@@ -180,7 +198,11 @@ def _split_clause(clause: str) -> Iterator[tuple[str, str, str]]:
     for match in SIZES_PATTERN.finditer(clause):
         yield from ((token, "", "") for token in tokenizer.tokenize(clause[position : match.start()]))
         label = ("x " if clause.endswith(" x ", 0, match.start()) else "") + match[0].strip()
-        yield from ((token, number, label) for token, number in read_sizes(match[0]))
+        sizes = read_sizes(match[0])
+        # Before a weight or length, a dash is only punctuation.
+        is_negative = f" {clause[: match.start()]}".endswith(_MINUS_SIGNS) and sizes[0][0] == sizes[0][1]
+        sign = "-" if is_negative and len(sizes) == 1 else ""
+        yield from ((sign + token, sign + number, sign + label) for token, number in sizes)
         position = match.end()
     yield from ((token, "", "") for token in tokenizer.tokenize(clause[position:]))
 

@@ -79,6 +79,8 @@ _PART = re.compile(
     re.IGNORECASE,
 )
 """The part of a product that a recipe uses: "basil leaves", "egg yolks", "zeste de citron"."""
+_AMBIGUOUS_NOUNS = {"pepper": ("black pepper", "bell pepper"), "peppers": ("bell peppers", "bell peppers")}
+"""The usual meaning of a word if it is measured and if it is counted: "1 tsp pepper", but "1 pepper"."""
 _OR = re.compile(r",? (?:and/or|or|oder|ou) (?:other |any |d['’]|de )?", re.IGNORECASE)
 _EXCLUSION = re.compile(r"(?:without|no|ohne|sans) [\w -]+|[\w-]+(?:[ -]free|frei)|vegan", re.IGNORECASE)
 
@@ -118,9 +120,12 @@ def list_readings(line: ShoppingListLine) -> list[str]:
     """
     notes = line.note.split("; ")
     constraints = "".join(f" ({note})" for note in notes if _EXCLUSION.fullmatch(note) or _is_dimension(note))
+    is_counted = line.quantity is not None and line.quantity.unit == _PIECES
     readings = []
     for text in _iter_alternatives(line.words):
         plain = _remove_preparation(text, keep_participles=False)
+        if meanings := _AMBIGUOUS_NOUNS.get(plain.lower()):
+            readings.append(meanings[is_counted])
         readings += [_remove_preparation(text, keep_participles=True), plain, _PART.sub("", plain)]
     return [reading + constraints for reading in dict.fromkeys(readings) if reading][:MAX_READINGS]
 

@@ -21,9 +21,14 @@ STOCK = {
         *("German-English dictionary", "English-German dictionary", "Dumbbell 2.5 kg"),
         *("Chocolate with nuts", "Chocolate, dark", "Wheat flour 1 kg", "Butter 250 g", "Walnuts 200 g", "Garlic"),
         *("Tomatoes", "Chopped tomatoes 400 g", "Icing sugar 250 g", "Carrots 1 kg", "Rice 1 lb", "Honey 250 g"),
+        *("Eggs, 10 pack", "Sugar-free cola 1 l", "Cola 1 l", "Red peppers", "Black pepper 50 g"),
+        *("Velta laptop X12", "Velta laptop X13"),
     ),
+    "es": ("Dulce de leche 400 g", "Leche entera 1 l"),
+    "zh": ("巧克力牛奶", "牛奶 1升"),
     "de": ("Spiralbohrer HSS 2,5 mm", "Spiralbohrer HSS 5,5 mm", "Spiralbohrer HSS 5 mm", "Mandeln 200 g"),
-    "fr": ("Oignons 1 kg", "Semoule 500 g"),
+    "fr": ("Oignons 1 kg", "Semoule 500 g", "Citrons x4"),
+    "ar": ("حليب 1 لتر",),
     "ru": ("Молоко 1 л",),
 }
 """In order of rising price."""
@@ -91,6 +96,18 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
         ("3 EL fein gehackte Mandeln", 1, "Mandeln 200 g"),
         ("2 gros oignons émincés", 1, "Oignons 1 kg"),
         ("4 c. à soupe de semoule", 1, "Semoule 500 g"),
+        ("Velta laptop X13", 1, "Velta laptop X13"),
+        ("2 velta laptops x13", 2, "Velta laptop X13"),
+        ("Velta laptop X13 x2", 2, "Velta laptop X13"),
+        ("Garlic X2", 2, "Garlic"),
+        ("12 eggs", 2, "Eggs, 10 pack"),
+        ("cola", 1, "Cola 1 l"),
+        ("1 tsp pepper", 1, "Black pepper 50 g"),
+        ("2 peppers", 2, "Red peppers"),
+        ("6 citrons", 2, "Citrons x4"),
+        ("حليب 2 لتر", 2, "حليب 1 لتر"),
+        ("leche", 1, "Leche entera 1 l"),
+        ("牛奶", 1, "牛奶 1升"),
         ("молоко 2 л", 2, "Молоко 1 л"),
     ],
 )
@@ -100,7 +117,15 @@ def test_plan_buys_what_the_line_names(store: ShoppingScenario, text: str, quant
 
 
 @pytest.mark.parametrize(
-    "text", ['1 ball valve 3"', "1 Norvik Pro tool belt", "1 HDMI cable 3 m", "2 dumbbells 5 kg", "1 Norvik phone S25"]
+    "text",
+    [
+        '1 ball valve 3"',
+        "1 Norvik Pro tool belt",
+        "1 HDMI cable 3 m",
+        "2 dumbbells 5 kg",
+        "1 Norvik phone S25",
+        "Velta laptop X14",
+    ],
 )
 def test_similar_product_is_shown_but_not_bought(store: ShoppingScenario, text: str) -> None:
     match = store.match_text(text)
