@@ -19,7 +19,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.guests import email_limits
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.sales.guests.email_limits import EmailTopic
-from coopnode.sales.legal.withdrawals import RECEIPT_EVENT_PREFIX
+from coopnode.sales.legal.withdrawals import LINK_EVENT, RECEIPT_EVENT_PREFIX
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
@@ -49,6 +49,8 @@ def get_due_notifications(
             notification = moderation.build_report_notification(tx, context, notice, url)
         elif notice.event_kind.startswith(RECEIPT_EVENT_PREFIX):
             notification = withdrawals.build_receipt(tx, context, notice, url)
+        elif notice.event_kind == LINK_EVENT:
+            notification = withdrawals.build_link_email(tx, context, notice, url)
         elif notice.side == email_limits.NOTIFICATION_SCOPE:
             notification = _build_limit_notification(notice, url)
         elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:

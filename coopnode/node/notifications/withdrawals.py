@@ -1,4 +1,4 @@
-"""The email that acknowledges a consumer's withdrawal, with its content, date and time."""
+"""Emails about a consumer's withdrawal: the link to the form, and the acknowledgment with content, date and time."""
 
 from __future__ import annotations
 
@@ -14,11 +14,41 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders import loading
+from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
 
 _NOT_A_NAME = re.compile(r"[\d/:@<>]|\.\w")
 """The address may be a stranger's, so a "name" that could hold a link or a phone number is left out."""
+
+
+def build_link_email(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build the email with the link to an order's withdrawal form. Returns None if the guest's data has been erased."""
+    row = tx.orders.get(notice.thread_id, notice.side)
+    if row is None:
+        return None
+    customer, tag = loading.load_guest_contact(MessageBox(tx, context), row.thread_id)
+    access_token = order_notifications.get_access_token(tx, context, row.cart_id)
+    if not access_token or not customer.email:
+        return None
+    with i18n.use_locale(i18n.find_supported_locale([tag.partition("-")[0].lower()]) or i18n.ENGLISH):
+        seller = CatalogReader(tx, context).get_member_name(row.member_id)
+        paragraphs = [
+            _(
+                "To withdraw from order {number}, open this link and confirm. Until then, the order stands.",
+                number=row.number,
+            ),
+            f"{url}/order/{access_token}/{row.thread_id.hex()}/withdraw",
+            _("Do not forward this email."),
+        ]
+        notification = OutgoingNotification(
+            f"{notice.notification_id}.{row.thread_id.hex()}",
+            {"text": "\n\n".join(paragraphs), "event": notice.event_kind},
+            _("Your link to withdraw from an order with {name}", name=seller),
+        )
+        return guest_email.address_receipt(context, notification, customer.email, url)
 
 
 def build_receipt(

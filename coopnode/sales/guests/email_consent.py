@@ -1,7 +1,7 @@
 """Double opt-in and unsubscribing for all email to guests.
 
 Anyone can type any address, so a guest's address gets one request for consent, without the guest's text, and nothing
-else until its owner confirms, except sign-in links and acknowledgments of withdrawal. A *subscription* covers one
+else until its owner confirms, except sign-in links and emails about a withdrawal. A *subscription* covers one
 checkout, one report, or one guest in one goal room. The notification scheduler enforces its state when it sends.
 """
 
@@ -81,14 +81,11 @@ def admit_first_email(tx: Transaction, context: NodeContext, subscription_id: by
     return False
 
 
-def reserve_receipt(tx: Transaction, context: NodeContext, address: str) -> bool:
-    """Count an acknowledgment to an unconfirmed address. Return False if it is blocked or has had too many emails."""
+def reserve_receipt(tx: Transaction, context: NodeContext, address: str, max_per_day: int = MAX_EMAILS_PER_DAY) -> bool:
+    """Count an email that needs no consent. Return False if the address is blocked or has had too many emails."""
     table, now_ms = tx.email_subscriptions, context.env.now_ms()
     address_key = identify_subscription(context, b"", address).address_key
-    if (
-        table.is_blocked(address_key, now_ms)
-        or table.count_requests(address_key, now_ms - DAY_MS) >= MAX_EMAILS_PER_DAY
-    ):
+    if table.is_blocked(address_key, now_ms) or table.count_requests(address_key, now_ms - DAY_MS) >= max_per_day:
         return False
     table.record_request(address_key, context.env.random_bytes(_KEY_BYTES), now_ms)
     return True

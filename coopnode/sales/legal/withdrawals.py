@@ -15,6 +15,7 @@ from coopnode.common.config import is_email_address
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_number
+from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError
@@ -25,12 +26,17 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.guests import email_consent
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
 from coopnode.sales.orders import loading
+from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 RECEIPT_EVENT_PREFIX = "withdrawal_receipt:"
 """The kind of notification that acknowledges a statement. The statement's message ID in hex follows."""
+LINK_EVENT = "withdrawal_link"
+"""The kind of notification that gives a guest the link to an order's withdrawal form."""
+MAX_LINKS_PER_DAY = email_consent.MAX_EMAILS_PER_DAY - 2
+"""Anyone can ask for links, so they must not use up the emails that are left for acknowledgments."""
 
 
 def get_open_quantity(line: OrderLine) -> Quantity:
@@ -54,6 +60,18 @@ def find_guest_orders(mailbox: MessageBox, number: str, email: str) -> list[Orde
         for row in (mailbox.tx.orders.list_guest_orders_by_number(number) if number and email else ())
         if loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email.casefold()
     ]
+
+
+def queue_link_email(tx: Transaction, context: NodeContext, row: OrderRow, email: str) -> None:
+    """Queue the link to a guest order's withdrawal form, unless *email*, the order's address, is blocked or limited."""
+    if (
+        context.config.smtp_server
+        and is_email_address(email)
+        and not tx.notifications.has_unsent_email(row.thread_id, GUEST_SIDE, LINK_EVENT)
+        and email_consent.reserve_receipt(tx, context, email, MAX_LINKS_PER_DAY)
+    ):
+        channels = frozenset({DeliveryChannel.EMAIL})
+        tx.notifications.add(row.thread_id, GUEST_SIDE, LINK_EVENT, context.env.now_ms(), channels)
 
 
 def submit_withdrawal(

@@ -1,7 +1,7 @@
 """The online withdrawal function, in two steps: name the order, then confirm the statement.
 
-An order is named by its private link, or by its number and email address. The latter can be guessed more easily, so it
-reveals nothing about the goods, covers only the whole order, and is acknowledged only to the order's own address.
+The statement needs the order's private link. Order numbers are consecutive and email addresses are no secret, so the
+two together only have that link emailed to the buyer, and the response is the same whether or not they match.
 """
 
 from __future__ import annotations
@@ -39,10 +39,6 @@ from coopnode.web.shop.account.session import BuyerAuth
 PATH = f"{CART_PATH}/withdraw"
 """Below the cart, where the browser sends its list of orders. The footer links to the shorter /withdraw."""
 MAX_LOOKUPS_PER_MINUTE = 6
-_NOT_FOUND = Message(
-    "No order with this number and email address was placed on this site. Use the link to your order, or the site "
-    "where you ordered. You can also withdraw by writing to the seller."
-)
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
@@ -66,26 +62,26 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
                 with suppress(NotFoundError):  # erased or expired
                     views = checkout.build_checkout_views(tx, node.context, catalog, token, guests_only=True)
                     orders += [(token, view) for view in views if "withdraw" in view.allowed_actions]
-            return {"orders": orders, "form": form, "errors": errors}
+            return {
+                "orders": orders,
+                "can_email": bool(node.context.config.smtp_server),
+                "form": form,
+                "errors": errors,
+            }
 
         return await render(request, "shop/withdrawal_lookup.html", build, status)
 
     async def look_up(request: web.Request) -> web.Response:
-        """Find an order by number and email address. With `order`, also submit the statement."""
+        """Email the link to the order with this number and email address, if there is one."""
         form, errors = await read_statement(request), FormErrors()
         if limiter.acquire(get_client_key(request) or "", node.context.env.monotonic_ms()).wait_ms:
             errors[""] = Message("Too many actions. Wait a minute and try again.")
             return await render_lookup(request, form, errors, 429)
         number, email = form.get("number", "")[:100], form.get("email", "")
         rows = await node.read(lambda tx: withdrawals.find_guest_orders(MessageBox(tx, node.context), number, email))
-        if "order" in form:
-            rows = [row for row in rows if row.thread_id.hex() == form["order"]]
-        if not rows:
-            return await render_lookup(request, form, FormErrors({"": _NOT_FOUND}), 404)
-        if "order" in form:
-            with errors.catch():
-                await submit(rows[0], form, None)
-        return await render_statement(request, rows, form, errors)
+        for row in rows:
+            await node.write(withdrawals.queue_link_email, node.context, row, email)
+        return await render_lookup(request, form, errors)
 
     async def show_statement(request: web.Request) -> web.Response:
         """Show the statement for the order of a private link, and the acknowledgments of earlier ones."""
@@ -96,14 +92,14 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             customer = loading.load_guest_details(mailbox, row.thread_id, load_order(mailbox, row.thread_id))
             return {name: str(customer.get(name, "")) for name in ("name", "email")}
 
-        return await render_statement(request, [row], await node.read(load_contact), FormErrors())
+        return await render_statement(request, row, await node.read(load_contact), FormErrors())
 
     async def confirm_statement(request: web.Request) -> web.Response:
         """Submit the statement for the order of a private link."""
         form, errors, row = await read_statement(request), FormErrors(), await find_order(request)
         with errors.catch():
             await submit(row, form, _parse_lines(form))
-        return await render_statement(request, [row], form, errors) if errors else see_other(request.path)
+        return await render_statement(request, row, form, errors) if errors else see_other(request.path)
 
     async def submit(row: OrderRow, form: Mapping[str, str], lines: list[list[Any]] | None) -> None:
         def send(tx: Transaction) -> tuple[None, PostCommit]:
@@ -116,13 +112,13 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         await node.run_action(send)
 
     async def render_statement(
-        request: web.Request, rows: list[OrderRow], form: Mapping[str, str], errors: FormErrors
+        request: web.Request, row: OrderRow, form: Mapping[str, str], errors: FormErrors
     ) -> web.Response:
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             mailbox = MessageBox(tx, node.context)
             return {
-                "orders": [load_order_view(mailbox, row.thread_id, OrderSide.BUYER) for row in rows],
-                "access_token": request.match_info.get("access_token", ""),
+                "order": load_order_view(mailbox, row.thread_id, OrderSide.BUYER),
+                "access_token": request.match_info["access_token"],
                 "can_email": bool(node.context.config.smtp_server),
                 "form": form,
                 "errors": errors,

@@ -1111,6 +1111,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/sales/legal/withdrawals.py",
+        (
+            "        and email_consent.reserve_receipt(tx, context, email, MAX_LINKS_PER_DAY)",
+            "        and email_consent.reserve_receipt(tx, context, email)",
+            "unit/web/shop/test_legal_pages.py::test_number_and_email_only_send_the_buyer_a_link",
+        ),
+    ),
+    *_in_file(
         "coopnode/accounts/buyers/sign_in.py",
         (
             "    tx.buyer_users.revoke_links(link.email)",

@@ -5,11 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.inventory.rpc_schemas import GetInventoryItem
+from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.web.rendering.templates import get_orders_cookie_name
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.api.test_cart import post_json
+from tests.unit.web.buyer_browser import enable_email, find_path, take_emails
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, member_ids
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_cart import MILL
@@ -97,18 +99,35 @@ async def test_withdrawal_from_the_order_page(shop: RunningNode) -> None:
     assert (await post_json(shop, api_path, event))["orders"][0]["status"] == "canceled"
 
 
-async def test_withdrawal_by_number_and_email_reveals_nothing(shop: RunningNode) -> None:
-    _buyer, order_path, order = await buy_flour(shop)
-    guest, path = GuestBrowser(shop), "/cart/withdraw"
-    lookup = {"number": order["number"], "email": "GIL@example.org"}
-    assert (await guest.post(path, lookup | {"email": "eve@example.org", "order": order["id"]})).status == 404
-    response = await guest.post(path, lookup)
-    assert not [secret for secret in ("Gil Guest", "flour", order_path) if secret in response.text]
+async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) -> None:
+    stranger, path = GuestBrowser(shop), "/cart/withdraw"
+    assert "writing to the seller" in (await stranger.page(path)).text, "this site sends no email yet"
+    enable_email(shop)
+    buyer, order_path, order = await buy_flour(shop)
+    await take_emails(shop)
+    lookup = {"number": order["number"], "email": "GIL@example.org", "order": order["id"], "name": "Eve"}
+    wrong = await stranger.post(path, lookup | {"email": "eve@example.org"})
+    assert await take_emails(shop) == []
+    right = await stranger.post(path, lookup)
+    assert "Check your email" in parse_page(right).text
+    assert right.text.replace("GIL@", "eve@") == wrong.text
     assert (await shop.perform(rpc(ListOrders)))["orders"][0]["status"] == "accepted"
-    receipt = parse_page(await guest.post(path, lookup | hidden_fields(parse_page(response)) | {"name": "Gil"}))
-    assert "Your withdrawal was received on" in receipt.text
+    (email,) = await take_emails(shop)
+    link = find_path(email, "/order/")
+    assert (email["To"], link) == (GIL["email"], f"{order_path}/{order['id']}/withdraw")
+    assert 429 in [(await stranger.post(path, lookup)).status for _ in range(20)]
+    assert len(await take_emails(shop)) == 1
+
+    (row,) = await shop.node.read(lambda tx: tx.orders.list_guest_orders_by_number(order["number"]))
+    link_count = 2
+    for _request in range(8):
+        await shop.node.write(withdrawals.queue_link_email, shop.node.context, row, GIL["email"])
+        link_count += len(await take_emails(shop))
+    assert link_count == 5, "six emails with the order confirmation"
+    await buyer.post(link, hidden_fields(await buyer.page(link)) | GIL)
     assert (await shop.perform(rpc(ListOrders)))["orders"][0]["status"] == "canceled"
-    assert 429 in [(await guest.post(path, lookup)).status for _ in range(20)]
+    (email,) = await take_emails(shop)
+    assert email["Subject"].startswith("Acknowledgment of your withdrawal")
 
 
 async def test_safety_information_goes_from_the_editor_to_the_product_page(shop: RunningNode) -> None:
