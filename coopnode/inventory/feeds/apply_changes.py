@@ -25,7 +25,7 @@ from coopnode.inventory.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.inventory.feeds.shop_product_validator import get_product_id
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.diff import ImportDiff
-from coopnode.inventory.importers.patches import WITHDRAWAL
+from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.plan import diff_listings
 from coopnode.inventory.rpc_schemas import FinishImport
@@ -34,7 +34,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
-from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft
+from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft, load_own_records
 
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""
@@ -152,7 +152,8 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     """Return the keys of previously imported records that are definitely no longer in the feed's source."""
     shop = source.shop_sync
     if shop is None:
-        return [] if source.report.invalid else tx.feeds.list_missing_from_draft(feed.name)
+        is_kept = source.report.invalid or (feed.missing_policy is MissingProductPolicy.REMOVE and _is_price_list(tx))
+        return [] if is_kept else tx.feeds.list_missing_from_draft(feed.name)
     if not shop.is_complete:
         return []
     # A product that cannot be parsed still exists.
@@ -170,6 +171,16 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
 
 
+def _is_price_list(tx: Transaction) -> bool:
+    """Return whether the draft has neither names nor stock. Such a source could not restore a product it deleted."""
+    has_rows = False
+    for _, _, value in tx.pending_edits.iter_draft(LISTING):
+        if value is None or decode_patch(value).has_title:
+            return False
+        has_rows = True
+    return has_rows and next(tx.pending_edits.iter_draft(STOCK), None) is None
+
+
 def _find_paused(
     tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: set[bytes]
 ) -> list[bytes]:
@@ -183,7 +194,7 @@ def _find_paused(
     } - removed
     if missing and shop is not None:
         missing &= tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
-    return sorted(key for key in missing if tx.catalogs.get(stream, LISTING, key) is not None)
+    return sorted(load_own_records(tx, stream, LISTING, list(missing)))
 
 
 def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> bool:

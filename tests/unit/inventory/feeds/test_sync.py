@@ -401,3 +401,15 @@ async def test_suspicious_unread_column_is_confirmed_once(member: FeedHarness) -
     assert (await member.run_feed(accept=True)).new == 1
     file.write_text("sku,title,price,Rabattgruppe\nA,Flour,2.50,15%\n")
     assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
+
+
+async def test_price_list_does_not_remove_products(member: FeedHarness) -> None:
+    for sku in "abc":
+        member.execute(rpc(AddListing), sku=sku, listing={"title": sku}, quantity_milli=1_000)
+    file = member.directory / "prices.csv"
+    file.write_text("sku,price\na,1\nb,2\nc,3\n")
+    member.add_feed(file)
+    assert (await member.run_feed()).changed == 3
+    file.write_text("sku,price\na,1\nb,2.10\n")
+    assert (await member.run_feed()).changed == 1
+    assert list(member.published_listings()) == ["a", "b", "c"]
