@@ -152,6 +152,7 @@ def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
         {
             "SKU": item.sku,
             "Title": item.title,
+            "Status": None if item.is_published else "not for sale",
             "Price": item.price.text if item.price else "",
             "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}" if "tax_bp" in listing else None,
             **{
@@ -173,6 +174,8 @@ def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
 
 def _format_row(item: InventoryItem) -> tuple[str, str, str, str, str]:
     stock = output.format_stock(item.quantity, is_available=item.available)
+    if not item.is_published:
+        stock = f"{stock} (not for sale)".lstrip()
     return "+" if item.is_pending else "", item.sku, item.title, item.price.text if item.price else "", stock
 
 

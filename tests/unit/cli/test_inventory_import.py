@@ -140,6 +140,7 @@ def test_implausible_import_is_confirmed_and_undone(member: NodeCli, monkeypatch
     result = member.invoke("stock", "import", path, "--complete", stdin="y\n")
     assert "A1 (from 4.20 EUR to 420.00 EUR)" in result.stderr
     assert "0 new, 1 changed, 1 withdrawn, 0 unchanged.\nColumns not read: shelf.\n" in result.stdout
+    assert member.invoke("stock", "list").stdout.count("(not for sale)") == 1
     assert "would be undone" in member.invoke("stock", "undo-import", "--dry-run").stdout
     assert "was undone: 0 new, 1 changed, 1 withdrawn." in member.invoke("stock", "undo-import").stdout
     assert [product["price"]["minor"] for product in member.run_json("stock", "list")["listings"]] == [420, 110]
