@@ -308,7 +308,7 @@ def _score_name(words: str) -> dict[str, int]:
     if not _TITLE_OR_DESCRIPTION_WORDS.isdisjoint(tokens):
         scores |= dict.fromkeys(("title", "text"), _NAMED_SCORE)
     if not {"price", "sale_price"}.isdisjoint(scores):
-        is_price_name = re.search(r"price|preis|prix|vk|pv|retail|tarif", words) is not None
+        is_price_name = re.search(r"pri[cjxs]|preis|prec|prezz|cena|vk|pv|retail|tarif", words) is not None
         for field in ("tax_percent", "unit", "pack", "quantity", "published") if is_price_name else ():
             scores.pop(field, None)  # "Price incl. VAT", "Unit price"
         if "sale_price" in scores or (not is_price_name and len(scores) > 1) or "discount_percent" in scores:

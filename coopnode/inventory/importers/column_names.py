@@ -26,11 +26,14 @@ NOT_STOCK = re.compile(
 _NET = re.compile(
     r"netto|\b(net|nett|ht|puht|pvht|htva|excl?|exkl|excluding|excluded|zzgl)\b|hors t"
     r"|\b(ex|without|before|plus|ohne|sans) (vat|tax|gst|mwst|ust|mehrwert|steuer|tva)"
+    r"|\b(neto|esclusa|(sin|senza|sem) iva|(ex|zonder) btw)\b"
 )
 _GROSS = re.compile(
     r"brutto|\b(gross|ttc|pvttc|puttc|tvac|incl?|inkl|including|included)\b|\b(with|mit|avec) (vat|tax|mwst|ust|tva)"
+    r"|\b(bruto|lordo|inclusa|incluido|co[nm] iva|met btw)\b"
 )
 _CURRENCY = re.compile(r"\b(eur|usd|gbp|chf|cad|aud|nzd|jpy|sek|nok|dkk|pln|czk|huf|ron|inr|zar|mxn|brl|cny)\b")
+_MINOR_UNITS = re.compile(r"\b(cents?|centimes|pence|rappen)\b")
 _CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP", "$": "USD"}
 _DOLLARS = frozenset({"USD", "CAD", "AUD", "NZD", "SGD", "HKD", "MXN"})
 _PRICE_UNIT = re.compile(r"(?:\b(?:per|pro|je|par|au|le|les) |/ ?)(\d{1,6})? ?([a-z]+2?)?")
@@ -45,6 +48,7 @@ class PriceColumn:
     base_quantity: int = 0
     measure: str = ""
     """The amount that the prices are for if it is a weight, volume, length or area, such as "100 g"."""
+    is_in_minor_units: bool = False
 
 
 def normalize_name(name: str) -> str:
@@ -69,4 +73,5 @@ def describe_price_column(name: str, default_currency: str = "") -> PriceColumn:
         code[0].upper() if code else currency,
         0 if is_measure else int(amount or 0),
         f"{amount} {unit_name}".strip() if is_measure else "",
+        bool(_MINOR_UNITS.search(_PRICE_UNIT.sub("", words))),  # "prix au cent" is per hundred
     )

@@ -42,6 +42,9 @@ class RowPriceParser:
         self._currency = column.currency or context.currency
         self._parse_date = partial(fields.parse_date, month_first=True if is_us_seller(context) else None)
         self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(partial(parse_price, decimal=decimal))
+        self._parse_regular_minor: Callable[[str, str], int] = self._parse_minor
+        if column.is_in_minor_units:
+            self._parse_regular_minor = lambda text, _: fields.parse_integer(text, decimal=decimal)
         self._terms = [(name, field) for name, field in DETAIL_FIELDS.items() if name in names]
         self._has_sales = any(name in names for name in _SALE_FIELDS)
 
@@ -62,7 +65,7 @@ class RowPriceParser:
         if self._has_sales or self._is_export:
             return self._add_price_and_sale(row, listing, currency)
         if row.get("price"):
-            listing["price_minor"] = self._parse_cell(row, "price", self._parse_minor, currency)
+            listing["price_minor"] = self._parse_cell(row, "price", self._parse_regular_minor, currency)
             listing["currency"] = currency
             self._add_tiers(row, listing, currency)
         return None
@@ -70,7 +73,7 @@ class RowPriceParser:
     def _add_price_and_sale(
         self, row: TableRow, listing: dict[str, Any], currency: str
     ) -> tuple[DatedPrice, ...] | None:
-        price = self._parse_cell(row, "price", self._parse_amount, currency) if row.get("price") else None
+        price = self._parse_cell(row, "price", self._parse_regular_amount, currency) if row.get("price") else None
         sale = self._parse_sale(row, price, currency)
         start = end = None
         if sale is not None:
@@ -104,6 +107,11 @@ class RowPriceParser:
         if sale < 0:
             raise ParseError("has a negative price")
         return sale.quantize(to_decimal(1, currency), ROUND_HALF_UP)
+
+    def _parse_regular_amount(self, text: str, currency: str) -> Decimal:
+        if self._column.is_in_minor_units:
+            return to_decimal(self._parse_regular_minor(text, currency), currency)
+        return self._parse_amount(text, currency)
 
     def _parse_amount(self, text: str, currency: str) -> Decimal:
         if self._is_export and _PLAIN_DECIMAL.fullmatch(text):

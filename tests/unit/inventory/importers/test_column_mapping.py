@@ -8,7 +8,8 @@ import pytest
 
 from coopnode.common.errors import ParseError
 from coopnode.inventory.importers.column_mapping import FIELD_LABELS, MappingReason, suggest_mapping, validate_mapping
-from coopnode.inventory.importers.formats.native_csv import ALIASES
+from coopnode.inventory.importers.formats.native_csv import ALIASES, read_mapped
+from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.reader import (
     ImportedListing,
     ImportedStockLevel,
@@ -197,3 +198,24 @@ def test_non_tabular_file_has_no_columns_to_map() -> None:
 def test_every_native_csv_field_can_be_mapped() -> None:
     """Otherwise, confirming the suggested mapping of a native export would drop columns."""
     assert set(FIELD_LABELS) == {*ALIASES, "attribute"}
+
+
+@pytest.mark.parametrize(
+    ("column", "cell", "tax_included"),
+    [
+        ("Precio sin IVA", "4,50", False),
+        ("Prijs excl. btw", "4,50", False),
+        ("Prezzo IVA inclusa", "4,50", True),
+        ("Price in cents", "450", None),
+    ],
+)
+def test_price_column_name_gives_tax_basis_and_scale(
+    tmp_path: Path, column: str, cell: str, tax_included: bool | None
+) -> None:
+    path = tmp_path / "prices.csv"
+    path.write_text(f"sku;name;{column}\nA;Tea;{cell}\n", "utf-8")
+    assert suggest_fields(path)[column][0] == "price"
+    mapping = {"sku": "sku", "name": "title", column.casefold(): "price"}
+    [row] = read_mapped(open_table(path), mapping, ReadContext("EUR"))
+    assert isinstance(row, ImportedListing)
+    assert (row.listing["price_minor"], row.listing.get("tax_included")) == (450, tax_included)
