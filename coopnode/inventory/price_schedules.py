@@ -75,7 +75,7 @@ def select_price(regular: Json, periods: Iterable[PricePeriod], now_ms: int) -> 
     for period in periods:
         if not period.is_running(now_ms):
             continue
-        if not period.is_sale or "price_minor" not in price or _get_basis(price) != _get_basis(period.price):
+        if not period.is_sale or "price_minor" not in price or get_basis(price) != get_basis(period.price):
             price = period.price
         elif period.price["price_minor"] < price["price_minor"]:
             # A sale must not make large quantities dearer.
@@ -95,5 +95,6 @@ def drop_ended(periods: Iterable[PricePeriod], now_ms: int) -> tuple[PricePeriod
     return tuple(period for period in periods if period.until_ms > now_ms)
 
 
-def _get_basis(price: Json) -> tuple[object, ...]:
+def get_basis(price: Json) -> tuple[object, ...]:
+    """Return the currency, tax basis and base quantity of a price. Only prices with the same basis are comparable."""
     return price["currency"], *(price.get(name, default) for name, default in PRICE_DEFAULTS.items())

@@ -9,11 +9,13 @@ from fractions import Fraction
 
 import msgspec
 
+from coopnode.common import units
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.operations import get_listing_price
+from coopnode.inventory.price_schedules import get_basis
 from coopnode.inventory.rpc_schemas import ImportPreview, ListingChange, ListingChangeKind
 from coopnode.protocol.encoding import unpack
 from coopnode.storage.trie.draft_diff import RecordDiff
@@ -30,6 +32,8 @@ MAX_STOCK_FACTOR, MIN_STOCK_JUMP_MILLI = 100, 1_000_000
 """A quantity that grows by this factor, to this level or more, suggests a wrong unit or decimal separator."""
 MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
+MIN_PRICE_PER_GRAM_MINOR = 50
+"""A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
 
 
 class StockRecord(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
@@ -59,7 +63,10 @@ class _Finding(Enum):
     PRICE_FALL = auto()
     PRICE_REMOVED = auto()
     OTHER_CURRENCY = auto()
+    OTHER_SIZE = auto()
+    PRICE_PER_GRAM = auto()
     STALE_TIERS = auto()
+    TIERS_REMOVED = auto()
     STOCK_JUMP = auto()
     SOLD_OUT = auto()
 
@@ -95,6 +102,8 @@ class ImportDiff:
             kind = "missing"
         elif pair.published is None or pair.drafted is None:
             kind = "new" if pair.drafted is not None else "withdrawn"
+            if pair.drafted is not None:
+                self._check_new_unit(pair.key, pair.drafted)
         else:
             self._priced += b"price_minor" in pair.published
             if pair.published == pair.drafted and not is_changed:
@@ -102,7 +111,9 @@ class ImportDiff:
                 self._products.add(pair.key, 1)
                 return
             kind = "changed"
-            self._check_price(pair.key, unpack(pair.published), unpack(pair.drafted))
+            before, after = unpack(pair.published), unpack(pair.drafted)
+            self._check_price(pair.key, before, after)
+            self._check_size(pair.key, before, after)
         self._counts[kind] += 1
         self._products.add(pair.key, 2 if kind == "changed" else 0)
         if len(self._examples[kind]) < self._max_examples:
@@ -180,13 +191,13 @@ class ImportDiff:
             # Cross-multiplied, so that both are prices for the same quantity.
             old = before["price_minor"] * after.get("base_quantity", 1)
             new = after["price_minor"] * before.get("base_quantity", 1)
-            if old == new:
-                return
+            if "price_tiers" in before and "price_tiers" not in after and get_basis(before) != get_basis(after):
+                findings.append(_Finding.TIERS_REMOVED)
             if old and not (old < new * MAX_PRICE_FACTOR and new < old * MAX_PRICE_FACTOR):
                 findings.append(_Finding.PRICE_JUMP)
             elif new < old and new <= old * (1 - PRICE_SHIFT):
                 findings.append(_Finding.PRICE_FALL)
-            if any(tier_minor > after["price_minor"] for _, tier_minor in after.get("price_tiers", ())):
+            if old != new and any(tier_minor > after["price_minor"] for _, tier_minor in after.get("price_tiers", ())):
                 findings.append(_Finding.STALE_TIERS)
         for finding in findings:
             if self._count_finding(finding):
@@ -194,6 +205,21 @@ class ImportDiff:
                     price.text if price else "\u2013" for price in map(get_listing_price, (before, after))
                 )
                 self._first_findings[finding] = _describe_example(sku, old_text, new_text)
+
+    def _check_size(self, sku: bytes, before: Json, after: Json) -> None:
+        old, new = _get_size(before), _get_size(after)
+        if old and new and old != new and "price_minor" in after and self._count_finding(_Finding.OTHER_SIZE):
+            self._first_findings[_Finding.OTHER_SIZE] = _describe_example(
+                sku, _format_size(before), _format_size(after)
+            )
+
+    def _check_new_unit(self, sku: bytes, record: bytes) -> None:
+        if b"pack_milli" in record or not (b"GRM" in record or b"MLT" in record):  # faster than decoding
+            return
+        listing = unpack(record)
+        is_high = listing.get("price_minor", 0) >= MIN_PRICE_PER_GRAM_MINOR * listing.get("base_quantity", 1)
+        if is_high and listing.get("unit") in ("GRM", "MLT") and self._count_finding(_Finding.PRICE_PER_GRAM):
+            self._first_findings[_Finding.PRICE_PER_GRAM] = Message("{detail}", detail=sku.decode())
 
     def _check_stock(self, sku: bytes, before: StockRecord | None, after: StockRecord | None) -> None:
         old_milli = 0 if before is None else before.quantity_milli or 0
@@ -217,6 +243,16 @@ class ImportDiff:
         return self._findings[finding] == 1
 
 
+def _get_size(listing: Json) -> units.BaseAmount | None:
+    """Return how much one unit of sale contains, or None if that is not stated as a measure."""
+    unit = units.UNITS_BY_CODE.get(listing.get("unit", ""))
+    return None if unit is None else unit.to_base_amount(listing.get("pack_milli", 1_000))
+
+
+def _format_size(listing: Json) -> str:
+    return f"{format_milli(listing.get('pack_milli', 1_000))} {units.get_unit_symbol(listing['unit'])}".strip()
+
+
 def _is_most(affected: int, total: int) -> bool:
     return affected >= MIN_AFFECTED and 2 * affected >= total
 
@@ -227,6 +263,9 @@ def _describe_finding(finding: _Finding) -> Message:
         _Finding.PRICE_FALL: Message("Most prices would fall by a quarter or more. Are these your cost prices?"),
         _Finding.PRICE_REMOVED: Message("A price would be removed."),
         _Finding.OTHER_CURRENCY: Message("A price would change its currency."),
+        _Finding.OTHER_SIZE: Message("The unit or pack size that a price and its stock refer to would change."),
+        _Finding.PRICE_PER_GRAM: Message("A price would be for a single gram or milliliter. Is the pack size missing?"),
+        _Finding.TIERS_REMOVED: Message("Quantity discounts would be removed, because the price has a new basis."),
         _Finding.STALE_TIERS: Message("A quantity discount would cost more than the new price."),
         _Finding.STOCK_JUMP: Message("A stock quantity would become unusually large."),
         _Finding.SOLD_OUT: Message("Nearly all products would be sold out."),

@@ -14,7 +14,6 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.models import (
     ALL_FIELDS,
-    PRICE_FIELDS,
     BadRow,
     DatedPrice,
     ImportedListing,
@@ -28,9 +27,12 @@ from coopnode.inventory.price_schedules import (
     FOREVER_MS,
     PRICE_DEFAULTS,
     PricePeriod,
+    PriceSchedule,
     drop_ended,
     get_amount,
+    get_basis,
     get_price,
+    replace_price,
     select_price,
 )
 from coopnode.inventory.product_states import ProductState, Visibility
@@ -199,12 +201,16 @@ def apply_patch(
         applied = select_price(get_price(regular), periods, now_ms)
         if get_amount(fields) == get_amount(applied) != get_amount(regular):
             # The file repeats the running period's price, as our own export does. It is not the regular price.
-            fields = {name: value for name, value in fields.items() if name not in PRICE_FIELDS} | get_price(regular)
+            stated = get_price(_merge_fields(replace_price(regular, applied), fields, complete_fields))
+            price, _ = PriceSchedule(get_price(regular), periods, applied, now_ms).reconcile(stated)
+            fields = replace_price(fields, price)
         else:
             periods = tuple(period for period in periods if period.is_sale or not period.is_running(now_ms))
     listing = _merge_fields(regular, fields, complete_fields)
     if patch.dated_prices is not None:
         periods = drop_ended((_to_period(price, listing, get_zone) for price in patch.dated_prices), now_ms)
+    elif periods and _is_repriced(regular, listing):
+        periods = _keep_valid_periods(periods, regular, listing)
     is_back = is_offered and current.visibility is Visibility.WITHDRAWN
     return ProductState(
         current.listing if listing == regular else records.encode_record(LISTING, key, listing),
@@ -226,6 +232,8 @@ def _merge_fields(current: Json, fields: Json, complete_fields: frozenset[str]) 
     if "attributes" in listing and "attributes" in fields:
         fields = fields | {"attributes": listing["attributes"] | fields["attributes"]}
     listing |= fields
+    if "price_tiers" not in fields and _is_repriced(current, listing) and get_basis(current) != get_basis(listing):
+        listing.pop("price_tiers", None)  # a tier per 100 is not one per 1,000, and a net one is not gross
     if (
         "image_alts" in listing
         and "image_alts" not in fields
@@ -242,6 +250,20 @@ def _merge_fields(current: Json, fields: Json, complete_fields: frozenset[str]) 
             listing.pop(name, None)
             listing |= {name: current[name]} if name in current else {}
     return listing
+
+
+def _is_repriced(before: Json, after: Json) -> bool:
+    """Return whether one price replaces another. If the amount stays, new terms only describe it more precisely."""
+    return "price_minor" in before and "price_minor" in after and get_amount(before) != get_amount(after)
+
+
+def _keep_valid_periods(periods: tuple[PricePeriod, ...], before: Json, after: Json) -> tuple[PricePeriod, ...]:
+    """Return the dated prices that still mean the same under a new regular price."""
+    if (before.get("unit"), before.get("pack_milli", 1_000)) != (after.get("unit"), after.get("pack_milli", 1_000)):
+        return ()
+    # A sale applies only while it is lower, so it must remain comparable.
+    is_comparable = get_basis(before) == get_basis(after)
+    return tuple(period for period in periods if is_comparable or not period.is_sale)
 
 
 def _to_period(dated: PatchPrice, regular: Json, get_zone: Callable[[], tzinfo | None]) -> PricePeriod:

@@ -19,7 +19,7 @@ _UNRELATED = re.compile(
 _SUSPICIOUS_NAMES = (
     (r"currenc|w(ä|ae|a)hrung|\b(devise|monnaie|valuta|moneda|divisa|curr?|ccy|wkz)\b", Message("a currency")),
     (
-        r"discount|rabatt|nachlass|promo|sonderpreis|aktionspreis|angebot|r[eé]duc|clearance|markdown|staffel"
+        r"discount|rabatt|nachlass|promo|sonderpreis|aktionspreis|angebot|r[eé]duc|clearance|markdown|staffel|soldé"
         r"|\b(remise|soldes?|korting|sconto|descuento|special|offer|on sale|sale price|disc|tiers?)\b",
         Message("a discount"),
     ),
@@ -30,16 +30,27 @@ _SUSPICIOUS_NAMES = (
     ),
     (
         r"status|archiv|publish|visib|sichtbar|veröffentlicht|gesperrt|gelöscht|auslauf|discontinu|supprim"
+        r"|ausgelistet|lösch(kenn|kz|vermerk)|désactiv|masqué|withdrawn|\b(en vente|retiré)\b"
         r"|\b(statut|state|[eé]tat|estado|(in|de)?a[ck]ti(f|ve?|viert)|(en|dis)abled?|o(n|ff)line|hidden|deleted?|draft"
         r"|publié|en ligne|(de)?listed|for sale|sale?able|sellable|blocked|obsolete)\b",
         Message("a status"),
     ),
     (
-        r"stock|inventor|bestand|vorrat|voorraad|availab|verfügbar|lieferbar|disponib"
+        r"stock|inventor|bestand|vorrat|voorraad|availab|verfügbar|lieferbar|disponib|ausverkauft|épuisé|rupture"
         r"|\b(qty|qoh|soh|quantity|quantité|qté|menge|anzahl|on hand|sold out|count)\b",
         Message("a stock level"),
     ),
+    (
+        r"gültig|\b(valable|validité|validity|(valid|effective) (from|until|to|through))\b",
+        Message("a validity period"),
+    ),
 )
+_SUSPICIOUS_VALUES = (
+    (_CURRENCY_CODE, Message("a currency")),
+    (re.compile("(?i)deleted?|removed?|discontinued|löschen|gelöscht|ausgelistet|supprim(er|é)"), Message("a status")),
+    (re.compile("(?i)net|netto|gross|brutto|HT|TTC"), Message("a choice between net and gross")),
+)
+"""Values that give a column away, whatever its name."""
 
 
 def ask_about_columns(source: object, unread: Collection[UnreadColumn], currency: str) -> Iterator[Message]:
@@ -48,8 +59,7 @@ def ask_about_columns(source: object, unread: Collection[UnreadColumn], currency
     examples = _find_examples(source, meanings, currency) if isinstance(source, TableSource) else {}
     for name, meaning in meanings.items():
         example = examples.get(name)
-        if example and _CURRENCY_CODE.fullmatch(example):
-            meaning = _SUSPICIOUS_NAMES[0][1]
+        meaning = next((label for pattern, label in _SUSPICIOUS_VALUES if pattern.fullmatch(example or "")), meaning)
         if meaning is not None and example is None:
             yield Message("'{column}' is not read, but looks like {meaning}.", column=name, meaning=meaning)
         elif meaning is not None and example:

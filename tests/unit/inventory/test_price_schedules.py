@@ -94,3 +94,17 @@ def test_sale_can_be_canceled_by_a_file_or_an_undo(shop: ImportingShop) -> None:
     assert shop.get_listings()["H"] == HONEY
     runner.undo_import(shop.execute)
     assert [get_price_at(shop, "2030-07-03T00:00"), get_price_at(shop, "2030-08-01T00:00")] == [400, 600]
+
+
+@pytest.mark.parametrize("terms", [{"currency": "CHF"}, {"base_quantity": 10}, {"tax_included": True}, {"unit": "KGM"}])
+def test_new_price_on_other_terms_ends_the_sale(shop: ImportingShop, terms: dict[str, Any]) -> None:
+    assert get_price_at(shop, "2030-07-02T00:00") == 400
+    shop.import_rows(ImportedListing("H", {"price_minor": 1_200, "currency": "EUR"} | terms))
+    assert shop.get_listings()["H"]["price_minor"] == 1_200
+
+
+def test_tiers_added_to_an_export_during_a_sale_are_kept(shop: ImportingShop) -> None:
+    assert get_price_at(shop, "2030-07-02T00:00") == 400
+    assert shop.import_text("sku,price,price_tiers\nH,4.00,10: 3.50\n").is_imported
+    assert get_price_at(shop, "2030-08-01T00:00") == 600
+    assert shop.get_listings()["H"]["price_tiers"] == [[10, 350]]

@@ -141,6 +141,8 @@ def _parse_prices(item: FeedItemFields, currency: str) -> tuple[dict[str, Any], 
     start, _, end = item.get("sale_price_effective_date", [""])[0].partition("/")
     if not sale.get("price_minor"):  # feed generators write 0.00 for no sale
         sale = {}
+    if sale and regular and sale["currency"] != regular["currency"]:
+        raise ParseError("the price and the sale price have different currencies")
     periods = [PricePeriod(sale, fields.parse_date(start.strip()), fields.parse_date(end.strip()), is_sale=True)]
     pricing, dated_prices = split_periods([*periods, PricePeriod(regular)])
     rates = {tax.split(":")[2] for tax in item.get("tax", ()) if tax.count(":") == 3}

@@ -134,7 +134,7 @@ ALIASES: dict[str, tuple[str, ...]] = {
 _FIELD_BY_ALIAS = {alias.casefold(): name for name, aliases in ALIASES.items() for alias in (name, *aliases)}
 _STOCK_FIELDS = frozenset({"quantity", "available"})
 _UPDATE_FIELDS = _STOCK_FIELDS | {"title", "price", "sale_price", "published", "archived"}
-"""A table with SKUs needs one of these to be a product table."""
+"""A table with SKUs needs one of these to be a product table, unless all its columns are known."""
 _TABLE = TableFormat(
     "plain",
     Message("plain table with one product per row"),
@@ -155,12 +155,14 @@ def field_for_column(column: str) -> str:
 def matches_format(columns: frozenset[str]) -> bool:
     """Return whether the columns identify products and say something about them."""
     field_names = set(map(field_for_column, columns))
-    return "sku" in field_names and not field_names.isdisjoint(_UPDATE_FIELDS)
+    is_all_known = "" not in field_names and bool(field_names - {"sku", "location", "currency"})
+    return "sku" in field_names and (is_all_known or not field_names.isdisjoint(_UPDATE_FIELDS))
 
 
 def is_stock_only(columns: frozenset[str]) -> bool:
     """Return whether the table only updates stock: it has SKU and stock columns but no titles or prices."""
-    return matches_format(columns) and _UPDATE_FIELDS.intersection(map(field_for_column, columns)) <= _STOCK_FIELDS
+    updated = _UPDATE_FIELDS.intersection(map(field_for_column, columns))
+    return matches_format(columns) and bool(updated) and updated <= _STOCK_FIELDS
 
 
 def read_listings(table: TableSource, context: ReadContext) -> Iterator[RowResult]:

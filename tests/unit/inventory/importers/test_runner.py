@@ -190,6 +190,41 @@ def test_implausible_change_needs_confirmation(
     assert (shop.get_listings(), shop.get_stock()) != before
 
 
+@pytest.mark.parametrize(
+    ("text", "question"),
+    [
+        ("sku,unit\nA2,25 kg\n", "A2 (from 2 kg to 25 kg)"),
+        ("Artikelnummer;Bezeichnung;Preis;Menge;Einheit\nB;Mehl;4,50;500;g\n", "single gram"),
+        ("sku;name;price;gültig ab\nB;Mehl;4,50;01.01.2030\n", "validity period"),
+        ("sku;name;price;Preisart\nB;Mehl;4,50;netto\n", "net and gross"),
+        ("sku;name;price;Action\nB;Farine;4,50;supprimer\n", "a status"),
+        ("sku;name;price;En vente\nB;Farine;4,50;non\n", "a status"),
+        ("sku;name;price;Prix soldé\nB;Farine;4,50;3,00\n", "a discount"),
+    ],
+)
+def test_doubtful_meaning_needs_confirmation(shop: ImportingShop, text: str, question: str) -> None:
+    assert [question in str(asked) for asked in shop.import_text(text).questions] == [True]
+
+
+def test_same_size_in_another_unit_needs_no_confirmation(shop: ImportingShop) -> None:
+    assert shop.import_text("sku,unit\nA1,0.5 kg\n").is_imported
+
+
+@pytest.mark.parametrize("text", ["sku,price,base_quantity\nA1,24,10\n", "sku,gross price\nA1,2.57\n"])
+def test_tiers_do_not_outlast_the_basis_of_their_price(shop: ImportingShop, text: str) -> None:
+    assert shop.import_text("sku,price,price_tiers\nA1,2.40,10: 2.20\n").is_imported
+    assert ["would be removed" in str(asked) for asked in shop.import_text(text).questions] == [True]
+    assert shop.import_text(text, confirm=True).is_imported
+    assert "price_tiers" not in shop.get_listings()["A1"]
+
+
+def test_file_with_only_tax_rates(shop: ImportingShop) -> None:
+    expected = shop.get_listings()
+    expected["A1"]["tax_bp"] = 1_900
+    assert shop.import_text("sku,vat\nA1,19\n").is_imported
+    assert shop.get_listings() == expected
+
+
 # Repeats and interruptions
 
 
