@@ -9,6 +9,8 @@ from tests.tools import dependencies
 PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|Apache|PSF|Python Software Foundation|SIL OFL")
 LGPL_PACKAGES = {"python-stdnum", "zeroconf"}
 """Allowed because they are used as unmodified libraries."""
+MPL_PACKAGES = {"certifi"}
+"""Installed with google-i18n-address, whose update script needs it. See the decision log."""
 
 
 def parse_version(version: str) -> tuple[int, ...]:
@@ -36,7 +38,8 @@ def test_docs_page_matches_lock_file() -> None:
 def test_licenses_are_permissive() -> None:
     rows = re.findall(r"^\| ([a-z0-9.-]+) \| \d\S* \| ([^|]*) \|", dependencies.DOCS_PAGE.read_text("utf-8"), re.M)
     assert len(rows) == len(dependencies.read_lock_file())
-    assert {name for name, license_name in rows if not PERMISSIVE_LICENSE.search(license_name)} == LGPL_PACKAGES
+    copyleft = {name for name, license_name in rows if not PERMISSIVE_LICENSE.search(license_name)}
+    assert copyleft == LGPL_PACKAGES | MPL_PACKAGES
 
 
 def test_sbom_matches_lock_file() -> None:

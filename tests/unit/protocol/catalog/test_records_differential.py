@@ -121,7 +121,22 @@ def is_price_tiers(value: Any) -> bool:
     return is_list_of(value, 16, is_tier) and [tier[0] for tier in value] == sorted({tier[0] for tier in value})
 
 
+ALLERGEN_NAMES = (
+    "gluten crustaceans eggs fish peanuts soybeans milk nuts celery mustard sesame sulphites lupin molluscs"
+)
+
+
+def is_allergen_list(value: Any) -> bool:
+    return is_list_of(value, 14, lambda item: item in ALLERGEN_NAMES.split())
+
+
 RULES: dict[str, Any] = {
+    "allergen_traces": is_allergen_list,
+    "allergens": is_allergen_list,
+    "ingredients": lambda value: is_text(value, 1, 2_000, "\n\t"),
+    "manufacturer": lambda value: is_text(value, 1, 500, "\n\t"),
+    "responsible_person": lambda value: is_text(value, 1, 500, "\n\t"),
+    "safety_information": lambda value: is_text(value, 1, 2_000, "\n\t"),
     "attributes": is_attribute_map,
     "brand": is_short_text,
     "category": lambda value: is_list_of(value, 8, is_short_text),
@@ -180,6 +195,12 @@ VALUES = st.recursive(
     max_leaves=8,
 )
 VALID_LISTING: dict[str, Any] = {
+    "allergen_traces": ["nuts"],
+    "allergens": ["gluten", "milk"],
+    "ingredients": "Wheat flour,\nmilk",
+    "manufacturer": "Mill\n1 Mill Street",
+    "responsible_person": "Importer",
+    "safety_information": "Keep dry.",
     "attributes": {"a": "", "b": "ü"},
     "brand": "Müller",
     "category": ["Tools", "Saws"],
