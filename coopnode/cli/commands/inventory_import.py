@@ -198,7 +198,7 @@ def _print_summary(outcome: ImportOutcome, preview: ImportPreview, *, dry_run: b
         output.print_note(f"{output.pluralize(preview.unknown_skus, 'unknown SKU')} skipped: {examples}.")
     count = output.pluralize(preview.new + preview.changed + preview.unchanged, "product")
     skipped_count = max(0, report.skipped - preview.withdrawn)
-    extra = f", {output.pluralize(skipped_count, 'row')} skipped by rule" if skipped_count else ""
+    extra = f", {output.pluralize(skipped_count, 'row')} skipped" if skipped_count else ""
     extra += f", {output.pluralize(report.invalid, 'invalid row')} skipped" if report.invalid else ""
     output.print_line(f"{count} {'would be imported' if dry_run else 'imported'}{extra}.")
     if outcome.status is not None and outcome.status.publication is not None:

@@ -129,6 +129,8 @@ def apply_feed_plan(
     tx.feeds.release_records(feed.name, plan.removed)
     tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
     tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
+    if plan.removed and source.shop_sync is None and _lacks_titles(tx):
+        feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
     tx.pending_edits.add_to_draft(list(_removal_records(context, feed, plan.removed)))
     tx.pending_edits.add_to_draft([(LISTING, key, WITHDRAWAL) for key in plan.paused])
     _, post_commit = import_operations.finish_import(tx, context, FinishImport())
@@ -172,13 +174,18 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
 
 
 def _is_price_list(tx: Transaction) -> bool:
-    """Return whether the draft has neither names nor stock. Such a source could not restore a product it deleted."""
+    """Return whether the draft has neither names nor stock, so that it says nothing about what is missing from it."""
+    return _lacks_titles(tx) and next(tx.pending_edits.iter_draft(STOCK), None) is None
+
+
+def _lacks_titles(tx: Transaction) -> bool:
+    """Return whether the draft has listings, but no names. Such a source could not restore a product it deleted."""
     has_rows = False
     for _, _, value in tx.pending_edits.iter_draft(LISTING):
         if value is None or decode_patch(value).has_title:
             return False
         has_rows = True
-    return has_rows and next(tx.pending_edits.iter_draft(STOCK), None) is None
+    return has_rows
 
 
 def _find_paused(

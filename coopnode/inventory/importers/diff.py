@@ -68,6 +68,7 @@ class _Finding(Enum):
     STALE_TIERS = auto()
     TIERS_REMOVED = auto()
     STOCK_JUMP = auto()
+    EXTRA_LOCATION = auto()
     SOLD_OUT = auto()
 
 
@@ -138,6 +139,11 @@ class ImportDiff:
         # With several locations, show the first that differs.
         if example is not None and example.quantity is None:
             example.quantity, example.quantity_before = (str(stock) if stock else None for stock in (after, before))
+
+    def add_extra_location(self, sku: bytes) -> None:
+        """Record that a product with stock only at named locations gets a quantity at the default location."""
+        if self._count_finding(_Finding.EXTRA_LOCATION):
+            self._first_findings[_Finding.EXTRA_LOCATION] = Message("{detail}", detail=sku.decode())
 
     def iter_examples(self) -> Iterator[ListingChange]:
         """Yield the example changes, sorted by kind of change and SKU."""
@@ -268,6 +274,9 @@ def _describe_finding(finding: _Finding) -> Message:
         _Finding.TIERS_REMOVED: Message("Quantity discounts would be removed, because the price has a new basis."),
         _Finding.STALE_TIERS: Message("A quantity discount would cost more than the new price."),
         _Finding.STOCK_JUMP: Message("A stock quantity would become unusually large."),
+        _Finding.EXTRA_LOCATION: Message(
+            "A quantity without a location would be added to the stock at your named locations."
+        ),
         _Finding.SOLD_OUT: Message("Nearly all products would be sold out."),
     }[finding]
 

@@ -176,6 +176,9 @@ class ImportPlanner:
         unseen = {sku for sku in skus if sku not in self._diff}
         is_published = self._tx.inventory.find_products([sku.decode() for sku in unseen])
         self._matched_count += sum(is_published.values())
+        added = [key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and current.get(key) is None]
+        for stocked in sorted(self._tx.inventory.find_stocked(added)):
+            self._diff.add_extra_location(stocked.encode())
         changes: list[StockChange] = []
         for sku, (key, value) in zip(skus, rows, strict=True):
             before = current.get(key)

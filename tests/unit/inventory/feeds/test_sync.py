@@ -413,3 +413,12 @@ async def test_price_list_does_not_remove_products(member: FeedHarness) -> None:
     file.write_text("sku,price\na,1\nb,2.10\n")
     assert (await member.run_feed()).changed == 1
     assert list(member.published_listings()) == ["a", "b", "c"]
+
+
+async def test_source_without_names_does_not_delete_products(member: FeedHarness) -> None:
+    file = member.write_csv(*make_rows(3))
+    member.add_feed(file)
+    await member.run_feed()
+    file.write_text("sku,price,quantity\na000,10.00,1\na001,10.00,2\n")
+    await member.run_feed()
+    assert member.stock() == {"a000": "1", "a001": "2", "a002": "0"}

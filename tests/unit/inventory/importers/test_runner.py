@@ -306,3 +306,10 @@ def test_undo_keeps_a_recount(shop: ImportingShop) -> None:
         runner.undo_import(shop.execute, imported_at_ms=1)
     runner.undo_import(shop.execute)
     assert shop.get_stock()["A1"] == 8
+
+
+def test_quantity_without_a_location_is_not_silently_added_to_named_ones(shop: ImportingShop) -> None:
+    shop.import_text("sku,title,price,quantity,location\nB1,Salt,1.00,4,Cellar\n")
+    outcome = shop.import_text("sku,quantity\nA1,9\nB1,4\n")
+    assert not outcome.is_imported
+    assert "named locations. Products affected: 1, such as B1." in str(outcome.questions[0])
