@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
 from datetime import tzinfo
-from functools import cache
+from functools import cache, cached_property
 from itertools import chain, groupby, islice
 from operator import itemgetter
 from typing import TypeVar
@@ -177,8 +177,9 @@ class ImportPlanner:
         is_published = self._tx.inventory.find_products([sku.decode() for sku in unseen])
         self._matched_count += sum(is_published.values())
         added = [key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and current.get(key) is None]
-        for stocked in sorted(self._tx.inventory.find_stocked(added)):
-            self._diff.add_extra_location(stocked.encode())
+        for existing in sorted(self._tx.inventory.find_products(added)):
+            if existing.encode() in self._skus_at_named_locations:
+                self._diff.add_extra_location(existing.encode())
         changes: list[StockChange] = []
         for sku, (key, value) in zip(skus, rows, strict=True):
             before = current.get(key)
@@ -193,6 +194,11 @@ class ImportPlanner:
             if not self._is_current or not self._is_up_to_date(before, after):
                 changes.append((key, before, after))
         return changes
+
+    @cached_property
+    def _skus_at_named_locations(self) -> set[bytes]:
+        keys = (key for key, _ in self._tx.catalogs.iter_records(self._stream, STOCK))
+        return {key.partition(b"\0")[0] for key in keys if not key.endswith(b"\0")}
 
     def _is_up_to_date(self, before: bytes | None, after: bytes | None) -> bool:
         if before is None or after is None:

@@ -119,7 +119,8 @@ def _describe_contents(order: OrderView) -> Iterator[str]:
     yield _format_row(_("Total"), format_money(order.total.minor, order.currency))
     for rate in order.tax_rates:
         if rate.tax.minor:
-            label = _("incl. {rate} tax", rate=f"{format_tax_rate(rate.tax_bp)} %")
+            percent = f"{format_tax_rate(rate.tax_bp)} %"
+            label = _("incl. {rate} tax", rate=percent)
             yield _format_row(label, format_money(rate.tax.minor, order.currency))
 
 

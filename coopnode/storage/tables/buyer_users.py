@@ -66,7 +66,7 @@ class BuyerUserTable(PasskeyTable):
 
     def list_inactive_accounts(self, before_ms: int) -> list[int]:
         """Return the IDs of the accounts to which nobody has signed in since *before_ms*."""
-        sql = "SELECT account_id FROM buyer_users GROUP BY account_id HAVING max(last_sign_in_ms) < ?"
+        sql = "SELECT account_id FROM buyer_users GROUP BY account_id HAVING max(last_sign_in_ms) < ? ORDER BY 1"
         return [row[0] for row in self._db.execute(sql, (before_ms,))]
 
     def delete_account(self, account_id: int) -> None:

@@ -110,11 +110,6 @@ class InventoryTable:
         rows = select_by_keys(self._db, "sku, is_published, has_listing", "inventory_index", skus, "sku")
         return {sku: bool(is_published) for sku, is_published, has_listing in rows if has_listing}
 
-    def find_stocked(self, skus: list[str]) -> set[str]:
-        """Return those of the SKUs that have a positive quantity at some location."""
-        rows = select_by_keys(self._db, "sku, quantity_milli", "inventory_index", skus, "sku")
-        return {sku for sku, quantity_milli in rows if quantity_milli > 0}
-
     # Unpublished listings
 
     def get_unpublished(self, key: bytes) -> bytes | None:

@@ -16,6 +16,7 @@ from coopnode.sales.amendments import operations as amendment_operations
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.legal import operations as legal_operations
 from coopnode.sales.orders import pick_list
 from coopnode.sales.payments import operations as payment_operations
 from coopnode.sales.shipping import pickup_route_operations
@@ -37,6 +38,7 @@ PACKAGES = tuple(
         amendment_operations,
         discount_operations,
         invoice_operations,
+        legal_operations,
         group_buy_operations,
         pickup_route_operations,
         payment_operations,
