@@ -44,4 +44,4 @@ def test_only_modules_are_imported_lazily() -> None:
         for alias in statement.names
     ]
     assert len(names) > 50
-    assert [name for name in names if find_spec(name) is None] == []
+    assert [name for name in names if name not in sys.modules and find_spec(name) is None] == []

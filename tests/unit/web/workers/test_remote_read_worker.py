@@ -48,7 +48,7 @@ def anna(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> MemberNode:
 
 def create_reader_role(store: str) -> str:
     """Create the workers' read-only role with the SQL from the documentation and return its database URL."""
-    (statements,) = re.findall(r"```sql\n(.*?)```", DOCS.read_text("utf-8"), re.DOTALL)
+    (statements,) = re.findall(r"```sql\n(CREATE ROLE.*?)```", DOCS.read_text("utf-8"), re.DOTALL)
     connection = connect.connect_to_server(dsn.parse_dsn(store))
     schema = connection.execute("SELECT current_schema()").rows[0][0]
     connection.execute_script(f"DROP ROLE IF EXISTS reader; {statements}; GRANT USAGE ON SCHEMA {schema} TO reader")
