@@ -204,7 +204,7 @@ async def test_hiding_empties_a_running_site_and_can_be_undone(market: InMemoryC
         assert (await node.get("/api/v1/listings", headers={"If-None-Match": etag})).status == 200
         assert (await check_out(node, bert, "F-1")).status == 404
         await node.perform(rpc(UnhideTarget), member="bert")
-        assert LISTING_MARKER in (await node.get("/?q=kni")).text
+        assert LISTING_MARKER in (await node.get("/api/v1/listings?q=kni")).text
     controls = " ".join(find_leaks(before, LISTING_MARKER))
     for part in (
         "/image/",

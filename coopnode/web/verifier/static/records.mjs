@@ -61,7 +61,8 @@ const keyword = (...choices) => matching(new RegExp(`^(${choices.join("|")})$`))
 const validateCurrency = matching(/^[A-Z]{3}$/);
 const validateMember = binary(20);
 const validateSku = text(1, 64);
-const ALLERGENS = "gluten crustaceans eggs fish peanuts soybeans milk nuts celery mustard sesame sulphites lupin molluscs";
+const ALLERGENS =
+  "gluten crustaceans eggs fish peanuts soybeans milk nuts celery mustard sesame sulphites lupin molluscs";
 const validateAllergens = array(1, 14, keyword(...ALLERGENS.split(" ")));
 
 const MONEY_FIELDS = ["fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"];
