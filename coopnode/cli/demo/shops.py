@@ -91,7 +91,7 @@ SHOPS = (
         "Mill and Bakery",
         "mill-and-bakery.csv",
         "Flour from the grain of six farms around us, ground on stone, and bread from our own oven every morning.\n\n"
-        "The mill by the footbridge has been in the Steiner family since 1911. We still drive the stones with "
+        "The mill by the footbridge has been in our family since 1911. We still drive the stones with "
         "water, and our sourdough is older than most of our customers.",
         Illustration("logo-mill", "brown", "cream", background="ochre"),
         (470_512_000, 83_059_000),
