@@ -1,11 +1,14 @@
-"""The list of features: every RPC operation and message handler of a node."""
+"""The list of features: every RPC operation, message handler and kind of job of a node."""
 
 from __future__ import annotations
 
 from functools import lru_cache
+from types import ModuleType
 
 from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
+from coopnode.core.jobs import JobKind
 from coopnode.core.rpc import RpcOperation
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
 
@@ -117,6 +120,15 @@ _OPERATION_MODULES = {
     "webhook": (webhooks,),
 }
 """The modules that have `OPERATIONS`, by the part of the operations' names before the first dot."""
+
+_JOB_MODULES: dict[str, ModuleType] = {}
+"""The modules that have `JOB_KINDS`, by the name of the kind."""
+
+
+def get_job_kind(name: str) -> JobKind:
+    """Return a kind of job, importing only its module. The jobs of an unknown kind can only be discarded."""
+    kinds: tuple[JobKind, ...] = _JOB_MODULES[name].JOB_KINDS if name in _JOB_MODULES else ()
+    return next((kind for kind in kinds if kind.name == name), JobKind(name, Message(name)))
 
 
 @lru_cache(maxsize=1024)

@@ -34,6 +34,7 @@ from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
+from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
@@ -114,6 +115,7 @@ class NodeRuntime:
         self.remote_catalogs = RemoteCatalogs(context, self.forwarder)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.geocoder = Geocoder(context.env)
+        self.jobs = JobRunner(self, registry.get_job_kind)
         self.webhooks = WebhookDispatcher(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env)
         self.domains = StorefrontDomains(context, self.certificates)
@@ -178,6 +180,7 @@ class NodeRuntime:
             ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
             ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
+            ("jobs", self.jobs.run_forever),
             ("webhooks", self.webhooks.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),

@@ -34,6 +34,7 @@ from coopnode.storage.tables.gossip_items import GossipItemTable
 from coopnode.storage.tables.imports import ImportTable
 from coopnode.storage.tables.inventory import InventoryTable
 from coopnode.storage.tables.issued_invoices import IssuedInvoiceTable
+from coopnode.storage.tables.jobs import JobTable
 from coopnode.storage.tables.large_carts import LargeCartTable
 from coopnode.storage.tables.legal_texts import LegalTextTable
 from coopnode.storage.tables.listing_reports import ListingReportTable
@@ -136,6 +137,7 @@ class Transaction:
     trade_accounts: TradeAccountTable
     legal_texts: LegalTextTable
     api_tokens: ApiTokenTable
+    jobs: JobTable
     webhooks: WebhookTable
     payment_tasks: PaymentTaskTable
     bank_transactions: BankTransactionTable
@@ -166,6 +168,8 @@ class Database:
         """Operator-facing reason for the last storage failure on write. Cleared by the next successful change."""
         self.write_failures = 0
         """Number of writes that failed because of a storage failure since startup."""
+        self.on_jobs_queued: Callable[[], object] = lambda: None
+        """Called on the writing thread after a commit that queued a job."""
         self._readers: list[sqlite3.Connection] = []
         connection = self._connect(WRITER_CACHE_KB)
         try:
@@ -220,6 +224,9 @@ class Database:
             raise
         if connection.total_changes != changes_before:
             self.version, self.write_error = self.version + 1, ""
+        if self._writer.jobs.has_new_work:
+            self._writer.jobs.has_new_work = False
+            self.on_jobs_queued()
         if self._writer.meta.should_truncate_log:
             self._writer.meta.should_truncate_log = not self._truncate_log()
         return result
@@ -341,6 +348,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         TradeAccountTable(connection),
         LegalTextTable(connection),
         ApiTokenTable(connection),
+        JobTable(connection),
         WebhookTable(connection),
         PaymentTaskTable(connection),
         BankTransactionTable(connection),

@@ -852,6 +852,32 @@ CREATE TABLE punchout_documents (
 CREATE INDEX punchout_documents_by_order ON punchout_documents (thread);
 CREATE INDEX punchout_documents_due ON punchout_documents (next_attempt_ms);
 
+-- Background jobs, and the items that background tasks have set aside.
+CREATE TABLE jobs (
+    kind TEXT NOT NULL,
+    key TEXT NOT NULL,
+    created_ms INTEGER NOT NULL,
+    payload BLOB NOT NULL,
+    destination TEXT NOT NULL,
+    ordering_key TEXT NOT NULL,
+    subject_id BLOB NOT NULL,
+    member_id BLOB NOT NULL,
+    origin TEXT NOT NULL,
+    due_ms INTEGER NOT NULL,
+    attempts INTEGER NOT NULL,
+    last_attempt_ms INTEGER,
+    response_status INTEGER,
+    revision INTEGER NOT NULL,
+    status TEXT NOT NULL,
+    cause TEXT,
+    job_id INTEGER PRIMARY KEY AUTOINCREMENT
+) STRICT;
+CREATE UNIQUE INDEX jobs_by_key ON jobs (kind, key);
+CREATE INDEX jobs_by_due ON jobs (status, due_ms);
+CREATE INDEX jobs_by_destination ON jobs (kind, destination, status, due_ms);
+CREATE INDEX jobs_by_ordering_key ON jobs (ordering_key);
+CREATE INDEX jobs_by_subject ON jobs (subject_id, kind);
+
 -- Where outbound webhooks go.
 CREATE TABLE webhook_endpoints (
     name TEXT PRIMARY KEY,

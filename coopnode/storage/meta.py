@@ -11,7 +11,7 @@ _CORE_TABLES = re.compile(
     r"meta|gossip_items|equivocation_evidence|streams|collections|chunks?(_\w+)?|recent_records|deltas|blocks|peer_\w+"
     r"|rejections|\w+_edits|poll_archive|teller_terms|state_snapshot|predecessor_\w+|users|passkeys|sessions"
     r"|login_links|audit_log|feeds?(_\w+)?|import_\w+|inventory_index|unpublished_listings|messaging_keys|places"
-    r"|treasury_roots"
+    r"|treasury_roots|jobs"
 )
 """The tables that a node fills without trading. A table that is not named here counts as a feature's, which is safe."""
 _HAS_FEATURE_DATA_SQL = "SELECT " + " OR ".join(
