@@ -25,6 +25,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.core.replica_scope import ReplicaScopeResolver
+from coopnode.core.supervision import TaskSupervisor
 from coopnode.core.trading_names import TradingNames
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import SignedHead
@@ -76,6 +77,7 @@ class NodeContext:
         self.env = env
         self.database = database
         self.member_id = keys.identity.member_id
+        self.tasks = TaskSupervisor()
         self.scope_resolver = ReplicaScopeResolver(self.member_id, config)
         self.ingest = IngestPipeline(self.member_id, env.now_ms)
         self.publisher = CatalogPublisher(data_dir, keys, env)

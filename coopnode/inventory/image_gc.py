@@ -7,7 +7,6 @@ catalog is up to date.
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import os
 import re
@@ -17,6 +16,7 @@ from typing import Protocol
 
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
+from coopnode.core.supervision import idle
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageFile, ImageStore
@@ -49,7 +49,7 @@ async def run_image_gc(host: ImageGcHost) -> None:
     context, wait_s = host.context, INITIAL_DELAY_S
     image_store = ImageStore(context.data_dir.images)
     while True:
-        await asyncio.sleep(wait_s)
+        await idle(wait_s)
         wait_s = INTERVAL_S
         if (
             context.publisher.phase is not PublisherPhase.READY

@@ -5,16 +5,19 @@ Nothing is acknowledged unless it was written, so senders retry and no data is l
 
 from __future__ import annotations
 
-import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
-from typing import Any, Protocol, TypeVar
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Protocol, TypeVar
 
+from coopnode.common.data_dir import DataDirectory
+from coopnode.core.supervision import idle
 from coopnode.storage import Database, StorageUnavailableError, Transaction
+from coopnode.storage.disk_reserve import restore_reserve
 
 log = logging.getLogger(__name__)
 RETRY_INTERVAL_S = 2.0
 """Delay between write attempts while the disk is failing."""
+RESERVE_INTERVAL_S = 60.0
 PROBE_KEY = "disk_probe"
 """Key in `meta` that is written to probe the disk."""
 ConnectionT = TypeVar("ConnectionT")
@@ -30,23 +33,13 @@ class CatchUpPeers(Protocol[ConnectionT]):
         """Request missing data from a peer."""
 
 
-async def retry_on_disk_error(work: Callable[[], Coroutine[Any, Any, None]]) -> None:
-    """Run `work`, restarting it after each disk error."""
-    while True:
-        try:
-            return await work()
-        except StorageUnavailableError as error:
-            log.warning("%s", error)
-            await asyncio.sleep(RETRY_INTERVAL_S)
-
-
 async def monitor_disk(
     database: Database, write: Callable[..., Awaitable[None]], peers: CatchUpPeers[ConnectionT]
 ) -> None:
     """Probe the disk after write failures, then catch up with peers. Runs forever."""
     seen_failures = database.write_failures
     while True:
-        await asyncio.sleep(RETRY_INTERVAL_S)
+        await idle(RETRY_INTERVAL_S)
         if database.write_failures == seen_failures:
             continue
         try:
@@ -57,6 +50,13 @@ async def monitor_disk(
         log.warning("the disk is writable again")
         for connection in peers.get_connections().values():
             peers.schedule_catch_up(connection)
+
+
+async def maintain_reserve(data_dir: DataDirectory) -> None:
+    """Periodically recreate the filler file that reserves disk space. Never returns."""
+    while True:
+        restore_reserve(data_dir)
+        await idle(RESERVE_INTERVAL_S)
 
 
 def probe_disk(tx: Transaction) -> None:

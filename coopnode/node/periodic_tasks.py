@@ -5,7 +5,6 @@ Work is done in small batches so that it never blocks the writer thread, and is 
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -18,6 +17,7 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.core.supervision import idle
 from coopnode.governance import countersignatures
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.treasury import totals
@@ -51,7 +51,7 @@ class PeriodicTaskHost(Protocol):
         """Run `action` in a write transaction, then its post-commit work, such as broadcasting."""
 
 
-async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
     """Periodically update the treasury totals and countersign what officers published before their terms ended.
 
     Runs forever.

@@ -153,6 +153,8 @@ class RuntimeStatus(Struct):
     is_searchable: bool
     """Whether the search index is up to date."""
     warnings: list[str]
+    stalled_tasks: list[str]
+    """For each background task that makes no progress, its cause and the remedy."""
     transfers: TransferReport
     forwarded_queries: dict[str, int]
     """Counts of the queries forwarded to other nodes, by outcome."""

@@ -12,12 +12,12 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Concatenate, ParamSpec, TypeVar
 
 from coopnode.accounts import audit
 from coopnode.catalog.change_feed import ChangeFeed
@@ -30,6 +30,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
+from coopnode.core.supervision import TaskWork, idle
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
@@ -117,7 +118,7 @@ class NodeRuntime:
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, registry.get_job_kind)
         self.webhooks = WebhookDispatcher(self)
-        self.certificates = CertificateManager(context.data_dir, context.config, context.env)
+        self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
         self.domains = StorefrontDomains(context, self.certificates)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.reachability = ReachabilityService(self, self.delivery_loop.announce)
@@ -156,19 +157,20 @@ class NodeRuntime:
         """Start gossip and the background tasks. The HTTP server must already be listening at `url`."""
         self.url = url
         self.failed = asyncio.get_running_loop().create_future()
+        self.context.tasks.on_fatal_error = self._fail
         self._dialer = PeerDialer(self.context, self.gossiper, self.reachability.own_url)
         self._dialer.own_urls.add(url)
         self._dialer.get_banned_peers = self.peer_bans.get_active_bans
         self.peer_client.own_url = self.reachability.own_url
         anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)
-        await self.indexer.start(self._run_on_writer)
+        await self.indexer.start(self._run_on_writer, self.context.tasks)
         await self._trim_replica()
         await self.reachability.start()
         self._is_running = True
         for name, work in (
             ("inventory", partial(run_inventory_tasks, self)),  # first, so that no order gets an expired price
-            ("batches", self._run_ingest_loop),
-            ("tick", self._run_tick_loop),
+            ("gossip ingest", self._run_ingest_loop),
+            ("consensus and publishing", self._run_tick_loop),
             ("throttle", self.throttle.run),
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
@@ -342,7 +344,7 @@ class NodeRuntime:
 
     async def _run_ingest_loop(self) -> None:
         while True:
-            await self._batch_due.wait()
+            await idle(TICK_INTERVAL_S, self._batch_due)
             self._batch_due.clear()
             batch, self._incoming = self._incoming, []
             if not batch:
@@ -480,12 +482,8 @@ class NodeRuntime:
         """Periodically retry postponed catalog updates, and save which peer addresses proved valid or invalid."""
         while True:
             self._tick_rescheduled.clear()
-            try:
-                async with asyncio.timeout(self._get_tick_delay_s()):
-                    await self._tick_rescheduled.wait()
+            if await idle(self._get_tick_delay_s(), self._tick_rescheduled):
                 continue
-            except TimeoutError:
-                pass
             if self.context.membership is None:
                 continue
             await self.run_action(self._process_tick)
@@ -548,19 +546,15 @@ class NodeRuntime:
         if self._dialer is not None:
             self._dialer.wake()
 
-    def _start_task(self, name: str, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    def _start_task(self, name: str, work: TaskWork) -> None:
         """Run *work* until the node stops. Does nothing unless the node is running."""
         if self._is_running:
-            task = asyncio.create_task(disk_full.retry_on_disk_error(work), name=name)
-            task.add_done_callback(self._on_task_done)
-            self._tasks.append(task)
+            self._tasks.append(self.context.tasks.start(name, work))
 
-    def _on_task_done(self, task: asyncio.Task[None]) -> None:
-        if task.cancelled() or self.failed is None or self.failed.done():
-            return
-        error = task.exception() or RuntimeError(f"the task '{task.get_name()}' exited unexpectedly")
-        log.error("fatal error, stopping the node: %s", error)
-        self.failed.set_exception(error)
+    def _fail(self, error: StorageError) -> None:
+        if self.failed is not None and not self.failed.done():
+            log.error("fatal error, stopping the node: %s", error)
+            self.failed.set_exception(error)
 
 
 def _ingest_batches(

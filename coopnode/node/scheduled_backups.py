@@ -12,6 +12,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.storage import StorageError
 
@@ -21,6 +22,8 @@ with lazy_imports():
 log = logging.getLogger(__name__)
 HOUR_MS = 3_600_000
 RETRY_MS = HOUR_MS // 4
+MAX_BACKUP_S = 6 * 3600.0
+"""A backup that takes longer is reported as stalled."""
 CHECK_INTERVAL_S = 60.0
 
 
@@ -102,7 +105,7 @@ class BackupScheduler:
         else:
             self.failure = None
 
-    async def run(self, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+    async def run(self, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
         """Create backups when they are due. Never returns."""
         while True:
             await sleep(CHECK_INTERVAL_S)

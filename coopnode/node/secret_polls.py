@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
-
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus.trustees import list_waiting_polls, load_counted_ballots
+from coopnode.core.supervision import idle
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.protocol.governance.polls import PollState
@@ -24,7 +23,7 @@ async def run_trustee_catch_up(host: ForwardingHost, forwarder: QueryForwarder) 
     """
     context, delay_s = host.context, CHECK_INTERVAL_S
     while True:
-        await asyncio.sleep(delay_s)
+        await idle(delay_s)
         is_complete = True
         for poll in list_waiting_polls(context.membership.roster) if context.membership else ():
             secret = poll.require_secret()

@@ -116,7 +116,7 @@ class SettingsService:
                 task.cancel()
                 await asyncio.wait([task])
 
-    async def run_trial(self, restart: Callable[[], None], sleep: Callable[[float], Awaitable[None]]) -> None:
+    async def run_trial(self, restart: Callable[[], None], sleep: Callable[[float], Awaitable[object]]) -> None:
         """If the node started with unconfirmed settings, wait for the confirmation, or else revert and restart."""
         if _load_trial(self._context.data_dir) is None:
             return

@@ -15,10 +15,10 @@ import msgspec
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import contain_errors, idle
 from coopnode.node.hosting.tenants import TenantRegistry, TenantStatus
 from coopnode.node.https.manager import CertificateManager
 from coopnode.node.https.models import CertificateState
-from coopnode.p2p.task_errors import contain_errors
 from coopnode.sales.storefronts import addresses, views
 from coopnode.sales.storefronts.rpc_schemas import DomainState, DomainStatus
 
@@ -54,7 +54,7 @@ class StorefrontDomains:
         """Follow changes of the domains until canceled."""
         try:
             while True:
-                await asyncio.sleep(UPDATE_INTERVAL_S)
+                await idle(UPDATE_INTERVAL_S)
                 await self.update()
         finally:
             self._certificates.set_domains(())
@@ -62,7 +62,7 @@ class StorefrontDomains:
     async def update(self) -> None:
         """Reload the domains, have certificates requested, and report each domain's status to its member."""
         if not self._context.config.hosting_url:  # a tenant leaves this to its host
-            with contain_errors("updating the storefront domains"):
+            with contain_errors():
                 await self._update()
 
     async def _update(self) -> None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Callable, Iterable
 
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
 from coopnode.protocol.p2p.overlay import is_evaluation_complete, is_full_mesh, select_peer_to_rotate
@@ -29,7 +29,7 @@ class AntiEntropy:
         while True:
             # Jitter, so that nodes started together do not run in lockstep.
             jitter = int.from_bytes(self._context.env.random_bytes(2)) / 2**16
-            await asyncio.sleep(ANTI_ENTROPY_INTERVAL_MS / 1000 * (0.5 + jitter))
+            await idle(ANTI_ENTROPY_INTERVAL_MS / 1000 * (0.5 + jitter))
             if self._context.is_member:
                 self.sync_with_random_peer()
                 self.rotate_unproductive_peer()

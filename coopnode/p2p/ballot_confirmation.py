@@ -13,6 +13,7 @@ from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.p2p.anti_entropy import VisitCallback
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.gossip_service import GossipService
@@ -80,7 +81,7 @@ async def run_confirmations(host: ConfirmationHost, visit: VisitCallback) -> Non
     context, due_ms, backoff_ms = host.context, 0, INITIAL_BACKOFF_MS
     previous: set[tuple[bytes, bytes, bool]] = set()
     while True:
-        await asyncio.sleep(CHECK_INTERVAL_S)
+        await idle(CHECK_INTERVAL_S)
         if context.membership is None or not context.membership.roster.polls:
             continue
         unconfirmed, neighbors = await host.read(_find_unconfirmed, context), host.gossiper.get_neighbors()

@@ -6,13 +6,13 @@ Items (signed catalog versions and statements) are pushed along a spanning tree 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections import OrderedDict
 from collections.abc import Iterable
 
 from coopnode.common.environment import Environment
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
 from coopnode.core.post_commit import PostCommit
+from coopnode.core.supervision import idle
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.limits import MAX_SEEN_ITEMS
 from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage, WireMessage
@@ -126,9 +126,7 @@ class GossipBroadcaster:
                 _wake_connections(self._broadcast.tick(now_ms))
                 continue
             wait_s = None if self._deadline_ms is None else (self._deadline_ms - now_ms) / 1000
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(wait_s):
-                    await self._timer_wakeup.wait()
+            await idle(wait_s, self._timer_wakeup)
 
     def _reschedule_timer(self) -> None:
         """Wake the timer if the next deadline has moved earlier."""

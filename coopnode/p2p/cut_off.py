@@ -6,11 +6,11 @@ that run while the node is stopped.
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.storage import Transaction
 
@@ -80,7 +80,7 @@ class CutOffMonitor:
         """Check periodically and save the state. Runs forever; raises StorageError."""
         while True:
             await self.save()
-            await asyncio.sleep(CHECK_INTERVAL_S)
+            await idle(CHECK_INTERVAL_S)
 
     async def save(self) -> None:
         """Check now, and save the state if it has changed or the stored time of the last contact is too old."""

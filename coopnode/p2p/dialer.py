@@ -21,6 +21,7 @@ from dataclasses import dataclass
 import aiohttp
 
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.p2p.address_policy import (
     AddressNotAllowedError,
     AddressPolicy,
@@ -123,11 +124,7 @@ class PeerDialer:
             if self._context.is_member and not self._has_stopped:
                 self.dial_missing_peers()
             self._wake.clear()
-            try:
-                async with asyncio.timeout(POLL_INTERVAL_S):
-                    await self._wake.wait()
-            except TimeoutError:
-                continue
+            await idle(POLL_INTERVAL_S, self._wake)
 
     async def stop(self) -> None:
         """Cancel all connection attempts and start no new ones."""

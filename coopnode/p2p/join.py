@@ -19,6 +19,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import local_coop_state
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import contain_errors, idle
 from coopnode.p2p.address_policy import (
     open_client,
 )
@@ -31,7 +32,6 @@ from coopnode.p2p.peer_client import (
     TunnelTarget,
     read_limited_body,
 )
-from coopnode.p2p.task_errors import contain_errors
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.signing import COOP_ID_BYTES
 from coopnode.protocol.encoding import encode, unpack
@@ -393,7 +393,7 @@ async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
     context = host.context
     delay_s = INITIAL_POLL_INTERVAL_S
     while True:
-        await asyncio.sleep(delay_s)
+        await idle(delay_s)
         if context.membership is None or context.is_member:
             continue
         text, application = context.database.read(load_application)
@@ -401,7 +401,7 @@ async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
             continue
         parsed_invitation = invitation.parse_invitation(text)
         for peer in _list_peers(client, parsed_invitation):
-            with contain_errors("waiting for admission"):
+            with contain_errors():
                 try:
                     await _fetch_blocks(context, peer, host.import_blocks)
                     if application is not None and not context.is_member:

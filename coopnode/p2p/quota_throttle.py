@@ -21,6 +21,7 @@ from typing import Protocol
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.core.post_commit import PostCommit
+from coopnode.core.supervision import idle
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
@@ -247,11 +248,7 @@ class QuotaThrottle:
             ]
             self._wake.clear()
             pause_ms = max(10, min(due, default=now_ms + MINUTE_MS) - self._now_ms())
-            try:
-                async with asyncio.timeout(pause_ms / 1000):
-                    await self._wake.wait()
-            except TimeoutError:
-                continue
+            await idle(pause_ms / 1000, self._wake)
 
     def get_backlog(self) -> list[ThrottleBacklog]:
         """Return how much gossip is held back for each author who is over quota, and the minimum remaining wait."""

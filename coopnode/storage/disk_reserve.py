@@ -7,7 +7,6 @@ respond and alert its operator.
 
 from __future__ import annotations
 
-import asyncio
 import os
 from contextlib import suppress
 
@@ -17,7 +16,6 @@ STARTUP_BYTES = 1024 * 1024
 """Space needed for one start and a few edits."""
 RESERVED_STARTS = 4
 """Number of starts that the reserve covers, even if other programs use up the released space."""
-CHECK_INTERVAL_S = 60.0
 
 
 def is_disk_full(data_dir: DataDirectory) -> bool:
@@ -50,10 +48,3 @@ def restore_reserve(data_dir: DataDirectory) -> None:
             data_dir.disk_reserve.write_bytes(
                 os.urandom(size)
             )  # Random data, because zeros take no space on compressing file systems.
-
-
-async def maintain_reserve(data_dir: DataDirectory) -> None:
-    """Periodically recreate the filler file that reserves disk space. Never returns."""
-    while True:
-        restore_reserve(data_dir)
-        await asyncio.sleep(CHECK_INTERVAL_S)

@@ -18,13 +18,15 @@ from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.node.connectivity.report import track_access
+from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.router_ports import RouterPorts
 from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
+from coopnode.node.scheduled_backups import MAX_BACKUP_S
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
-from coopnode.storage import disk_reserve
 from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
@@ -104,7 +106,7 @@ def create_app(
     app = _create_base_app(middlewares, readiness)
     app[TRAFFIC_KEY] = traffic
     app.on_cleanup.extend((services.close, traffic.close))
-    app.cleanup_ctx.append(request_metrics.lag_monitor_context)
+    app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
     if supervisor is not None:
         app[middleware_tenant_proxy.SUPERVISOR_KEY] = supervisor
     app[SERVICES_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = services, metrics, tunnel_app
@@ -143,7 +145,7 @@ def create_runner(
     tunnels = app[TUNNEL_SERVER_KEY] = tunnel_server.TunnelServer(node, app[TUNNEL_APP_KEY], shutdown_timeout_s)
     app.on_startup.append(lambda _: tunnels.start())
     app.on_shutdown.append(lambda _: tunnels.stop())
-    return create_limited_runner(app, node.context.config, node.context.env, shutdown_timeout_s)
+    return create_limited_runner(app, node.context.config, node.context.env, shutdown_timeout_s, node.context.tasks)
 
 
 async def serve(
@@ -157,7 +159,7 @@ async def serve(
     reduce_collections()
     node, shutdown = NodeRuntime(context), ShutdownController()
     node.settings.overridden = frozenset(overridden)
-    worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
+    worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env, context.tasks)
     runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
     runner.app[SHUTDOWN_KEY] = shutdown
     await runner.setup()
@@ -182,12 +184,12 @@ async def serve(
             asyncio.create_task(
                 node.settings.rerun_on_change(lambda: run_notification_scheduler(node)), name="notifications"
             ),
-            asyncio.create_task(node.settings.run_trial(shutdown.restart, asyncio.sleep), name="settings trial"),
-            asyncio.create_task(track_access(node), name="access history"),
-            asyncio.create_task(node.backups.run(), name="backups"),
-            asyncio.create_task(node.certificates.run(), name="certificates"),
-            asyncio.create_task(node.domains.run(), name="storefront domains"),
-            asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="disk-reserve"),
+            context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
+            context.tasks.start("access history", partial(track_access, node)),
+            context.tasks.start("backups", node.backups.run, max_round_s=MAX_BACKUP_S),
+            node.certificates.start(),
+            context.tasks.start("storefront domains", node.domains.run),
+            context.tasks.start("disk reserve", partial(maintain_reserve, context.data_dir)),
         )
         shutdown.install_signal_handlers()
         if on_ready is not None:

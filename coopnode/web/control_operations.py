@@ -196,6 +196,7 @@ class ControlOperations:
             url=node.url,
             is_searchable=node.indexer.searchable_seq >= last_change_seq,
             warnings=await self._metrics.list_warnings(),
+            stalled_tasks=[str(task.warning) for task in node.context.tasks.list_stalled()],
             transfers=transfers,
             forwarded_queries=dict(node.forwarder.counts),
             restrictions=await peer_status.get_restrictions(node),

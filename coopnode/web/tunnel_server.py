@@ -31,7 +31,9 @@ class TunnelServer:
     def __init__(self, node: NodeRuntime, app: web.Application, shutdown_timeout_s: float) -> None:
         self._node = node
         app[IS_TUNNEL_KEY] = True
-        self._runner = create_limited_runner(app, node.context.config, node.context.env, shutdown_timeout_s)
+        self._runner = create_limited_runner(
+            app, node.context.config, node.context.env, shutdown_timeout_s, node.context.tasks
+        )
         self._server: web.Server | None = None
         """None unless tunnels are being accepted."""
 

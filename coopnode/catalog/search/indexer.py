@@ -26,6 +26,7 @@ from coopnode.catalog.search.documents import hash_listing
 from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, run_steps
+from coopnode.core.supervision import TaskSupervisor, idle, report_failure, report_progress
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import CATEGORY, LISTING, PROFILE, STOCK
@@ -102,10 +103,10 @@ class SearchIndexer:
 
     # Called from the event loop
 
-    async def start(self, run_on_writer: WriterExecutor) -> None:
+    async def start(self, run_on_writer: WriterExecutor, tasks: TaskSupervisor | None = None) -> None:
         """Start a background task that catches up with missed changes and then indexes new ones."""
         self._run_on_writer = run_on_writer
-        self._task = asyncio.create_task(self._run(), name="index")
+        self._task = (tasks or TaskSupervisor()).start("search index", self._run)
 
     async def stop(self) -> None:
         """Finish pending jobs and close the index."""
@@ -150,7 +151,7 @@ class SearchIndexer:
             try:
                 await self._index_changes()
             except Exception as error:
-                log.error("Search indexing failed and will be retried: %r", error)
+                report_failure(error, restarts=True)
             await asyncio.sleep(RETRY_DELAY_S)
             with suppress(Exception):  # The next use of the index reports the error.
                 await self._run_on_writer(self._reopen_index)
@@ -194,19 +195,13 @@ class SearchIndexer:
         """Wait for listing changes. While idle, refresh the index or save how far indexing has progressed."""
         assert self._run_on_writer is not None
         if self._remapped:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(REFRESH_DELAYS_S[0]):
-                    await self._dirty.wait()
+            await idle(REFRESH_DELAYS_S[0], self._dirty)
             return
         for seconds in chain(REFRESH_DELAYS_S, repeat(REFRESH_DELAYS_S[-1])):
-            try:
-                # Not wait_for: before Python 3.12 it swallows a cancellation that coincides with a change.
-                async with asyncio.timeout(seconds):
-                    await self._dirty.wait()
+            if await idle(seconds, self._dirty):
                 return
-            except TimeoutError:
-                await self._run_on_writer(self._refresh_when_idle)
-                await self._save_stock_snapshots()
+            await self._run_on_writer(self._refresh_when_idle)
+            await self._save_stock_snapshots()
 
     async def _save_stock_snapshots(self) -> None:
         now_s = asyncio.get_running_loop().time()
@@ -236,7 +231,7 @@ class SearchIndexer:
     async def _run_steps(self, steps: WorkSteps) -> None:
         assert self._run_on_writer is not None
         while await self._run_on_writer(next, steps, _DONE) is not _DONE:
-            pass
+            report_progress()
 
     # Called on the writer thread
 

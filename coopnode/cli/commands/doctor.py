@@ -118,6 +118,7 @@ def _run_checks(
             peer_access = status.connectivity.peer_access
             findings.append(ok_result("node", f"The node is running at {status.runtime.url}."))
             findings += [error_result("node", alert.text, "") for alert in status.alerts]
+            findings += [error_result("tasks", text, "") for text in status.runtime.stalled_tasks]
             findings += [note_result("node", text) for text in status.runtime.warnings]
             findings += map(connectivity_result, status.connectivity.findings)
             findings += map(liveness_result, status.liveness.findings)

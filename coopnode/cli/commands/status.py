@@ -64,7 +64,7 @@ def _print_status(node: NodeStatus) -> None:
     _print_replication(node.replication)
     output.print_findings([*node.connectivity.findings, *node.liveness.findings])
     if runtime is not None:
-        for warning in runtime.warnings:
+        for warning in (*runtime.stalled_tasks, *runtime.warnings):
             output.print_line(warning)
         print_transfers(runtime.transfers)
         _print_restrictions(runtime.restrictions)

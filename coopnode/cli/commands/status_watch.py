@@ -41,7 +41,12 @@ def build_status_rows(status: NodeStatus, previous: NodeMetrics | None, elapsed_
     request_rate = get_rate(lambda sample: sample.http_requests)
     receive_rate = output.format_size(int(get_rate(lambda sample: sample.process.received_bytes)))
     send_rate = output.format_size(int(get_rate(lambda sample: sample.process.sent_bytes)))
-    warnings = [*status.runtime.warnings, *(alert.text for alert in status.alerts), *status.warnings]
+    warnings = [
+        *status.runtime.stalled_tasks,
+        *status.runtime.warnings,
+        *(alert.text for alert in status.alerts),
+        *status.warnings,
+    ]
     warnings += [str(finding.text) for finding in status.connectivity.findings if finding.severity == "error"]
     index = f"{_format_age(process.index_lag_s)} behind" if process.index_lag_s else "up to date"
     outbox = "all delivered"

@@ -58,8 +58,8 @@ class FeedHttpClient:
 
     async def close(self) -> None:
         """Close all sessions."""
-        for session in self._sessions.values():
-            await session.close()
+        while self._sessions:
+            await self._sessions.popitem()[1].close()
 
     async def run_connector(
         self, steps: ConnectorSteps, on_batch: Callable[[ProductBatch], Awaitable[None]], *, allow_private: bool = True

@@ -19,6 +19,7 @@ from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.core.supervision import contain_errors, idle
 from coopnode.inventory.feeds import credentials, file_source, models
 from coopnode.inventory.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
 from coopnode.inventory.feeds.download import (
@@ -82,16 +83,10 @@ class FeedScheduler:
         try:
             while True:
                 self._wake.clear()
-                try:
+                wait_s = MAX_POLL_INTERVAL_S
+                with contain_errors():  # a restart would cancel the running feeds
                     wait_s = await self.poll()
-                except Exception:  # a feed error must not stop the node
-                    log.exception("Feed scheduling failed")
-                    wait_s = MAX_POLL_INTERVAL_S
-                try:
-                    async with asyncio.timeout(wait_s):
-                        await self._wake.wait()
-                except TimeoutError:
-                    pass
+                await idle(wait_s, self._wake)
         finally:
             for task in self._runs.values():
                 task.cancel()

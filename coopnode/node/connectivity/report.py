@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -13,6 +12,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.node.connectivity import findings
 from coopnode.node.connectivity.models import (
     LIMITED_STATES,
@@ -126,7 +126,7 @@ async def track_access(node: NodeRuntime) -> None:
     while True:
         with suppress(StorageError):  # a full disk is reported elsewhere
             await record_access(node)
-        await asyncio.sleep(TRACK_INTERVAL_S)
+        await idle(TRACK_INTERVAL_S)
 
 
 async def record_access(node: NodeRuntime) -> None:

@@ -16,6 +16,7 @@ from asyncio.subprocess import PIPE, Process
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
@@ -23,6 +24,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
+from coopnode.core.supervision import TaskSupervisor, idle, waiting
 from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
 
 with lazy_imports():
@@ -52,11 +54,11 @@ class TenantProcess:
 class TenantSupervisor:
     """Supervises the nodes of all tenants on a host."""
 
-    def __init__(self, host: DataDirectory, env: Environment) -> None:
+    def __init__(self, host: DataDirectory, env: Environment, tasks: TaskSupervisor | None = None) -> None:
         self.tenants = TenantRegistry(host)
         self.lock = asyncio.Lock()
         """Held while a tenant is added, started, stopped or removed."""
-        self._env = env
+        self._env, self._tasks = env, tasks or TaskSupervisor()
         self._url = self._tenant_url_pattern = ""
         self._processes: dict[str, TenantProcess] = {}
         self._stopping = False
@@ -181,7 +183,7 @@ class TenantSupervisor:
 
     def _supervise(self, tenant: HostedTenant, passphrase: str | None) -> None:
         supervised = self._processes[tenant.name] = TenantProcess(tenant, passphrase)
-        supervised.monitor_task = asyncio.create_task(self._monitor(supervised), name=f"hosted {tenant.name}")
+        supervised.monitor_task = self._tasks.start("tenant process", partial(self._monitor, supervised))
 
     async def _monitor(self, supervised: TenantProcess) -> None:
         """Keep a tenant running until this task is cancelled, then stop it."""
@@ -190,12 +192,13 @@ class TenantSupervisor:
             while True:
                 started_ms = self._env.monotonic_ms()
                 supervised.process = await self._launch(supervised)
-                code = await supervised.process.wait()
+                with waiting():
+                    code = await supervised.process.wait()
                 if self._env.monotonic_ms() - started_ms > MAX_BACKOFF_S * 1_000:
                     wait_s = INITIAL_BACKOFF_S
                 log_path = self.tenants.get_log_path(supervised.tenant.name)
                 log.warning("The node of '%s' exited with code %d; see %s", supervised.tenant.name, code, log_path)
-                await asyncio.sleep(wait_s)
+                await idle(wait_s)
                 wait_s = min(2 * wait_s, MAX_BACKOFF_S)
         finally:
             if supervised.process is not None:

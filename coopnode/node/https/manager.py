@@ -15,11 +15,13 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.https_config import get_certificate_host
 from coopnode.common.i18n import Message
+from coopnode.core.supervision import TaskSupervisor, contain_errors, idle
 from coopnode.node.https.models import CertificateError, CertificateState, CertificateStatus
 from coopnode.node.https.store import CertificateStore, RetryState, ServerCertificate
-from coopnode.p2p.task_errors import contain_errors
 
 log = logging.getLogger(__name__)
+MAX_ATTEMPT_S = 3600.0
+"""How long a request may take, including the wait for other domains, before it is reported as stalled."""
 CHECK_INTERVAL_S = 60.0
 """How often the wall clock is checked. One long timer would not notice a suspended machine or a corrected clock."""
 FIRST_RETRY_MS, MAX_RETRY_MS = 5 * 60_000, 6 * 3_600_000
@@ -38,9 +40,16 @@ def check_acme_installed() -> None:
 
 
 class CertificateManager:
-    """The certificate for `public_url`, if the `https` setting is "auto". Call `load`, then `run` in a task."""
+    """The certificate for `public_url`, if the `https` setting is "auto". Call `load`, then `start`."""
 
-    def __init__(self, data_dir: DataDirectory, config: NodeConfig, env: Environment, domain: str = "") -> None:
+    def __init__(
+        self,
+        data_dir: DataDirectory,
+        config: NodeConfig,
+        env: Environment,
+        domain: str = "",
+        tasks: TaskSupervisor | None = None,
+    ) -> None:
         self.domains: dict[str, CertificateManager] = {}
         """The managers of the certificates for storefront domains."""
         self.key_authorizations: dict[str, str] = {}
@@ -52,6 +61,7 @@ class CertificateManager:
         self._data_dir, self._config, self._env = data_dir, config, env
         self._host = domain or get_certificate_host(config)
         self._store = CertificateStore(data_dir, config.acme_directory_url, domain)
+        self._tasks = tasks or TaskSupervisor()
         self._domain_tasks: dict[str, asyncio.Task[None]] = {}
         self._certificate: ServerCertificate | None = None
         self._unusable_reason: Message | None = None
@@ -83,10 +93,12 @@ class CertificateManager:
             del self.domains[domain]
             self._domain_tasks.pop(domain).cancel()
         for domain in set(domains) - self.domains.keys() if self._host else ():
-            manager = self.domains[domain] = CertificateManager(self._data_dir, self._config, self._env, domain)
+            manager = self.domains[domain] = CertificateManager(
+                self._data_dir, self._config, self._env, domain, self._tasks
+            )
             manager.port_problem, manager._lock = self.port_problem, self._domain_lock
             manager.load()
-            self._domain_tasks[domain] = asyncio.create_task(manager.run(), name=f"certificate {domain}")
+            self._domain_tasks[domain] = manager.start()
 
     def find_key_authorization(self, token: str) -> str | None:
         """Return the response to a pending HTTP-01 challenge for any of the node's names."""
@@ -134,14 +146,18 @@ class CertificateManager:
             )
         log.warning("%s The node will request a new one.", self._unusable_reason)
 
+    def start(self) -> asyncio.Task[None]:
+        """Call `run` in a supervised task, which the caller cancels."""
+        return self._tasks.start("certificates", self.run, max_round_s=MAX_ATTEMPT_S)
+
     async def run(self) -> None:
         """Request a certificate whenever one is due, until canceled. Returns at once if HTTPS is off."""
         while self._host:
             async with self._lock:
                 if self._env.now_ms() >= self._get_due_ms():
-                    with contain_errors("requesting a certificate"):
+                    with contain_errors():
                         await self._attempt()
-            await asyncio.sleep(CHECK_INTERVAL_S)
+            await idle(CHECK_INTERVAL_S)
 
     async def renew(self, *, force: bool) -> CertificateStatus:
         """Skip the back-off and request a certificate now if one is needed, or with `force` in any case.

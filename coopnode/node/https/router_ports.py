@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Callable
+from functools import partial
 from ipaddress import IPv4Address
 from urllib.parse import urlsplit
 
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.p2p.reachability.port_mapper import PortMapper
 from coopnode.p2p.reachability.service import derive_pcp_nonce, has_public_address
 
@@ -25,7 +27,7 @@ class RouterPorts:
     """
 
     def __init__(self, context: NodeContext, on_address: Callable[[IPv4Address], None]) -> None:
-        self._on_address = on_address
+        self._on_address, self._supervisor = on_address, context.tasks
         config = context.config
         self._mappers: list[PortMapper] = []
         self._tasks: list[asyncio.Task[None]] = []
@@ -41,7 +43,7 @@ class RouterPorts:
         """Request the mappings and keep them current in the background."""
         self._first_requests = [asyncio.create_task(mapper.refresh(), name="router-port") for mapper in self._mappers]
         self._tasks = [
-            asyncio.create_task(self._keep_mapped(mapper, first_request), name="router-port")
+            self._supervisor.start("router ports", partial(self._keep_mapped, mapper, first_request))
             for mapper, first_request in zip(self._mappers, self._first_requests, strict=True)
         ]
 
@@ -61,9 +63,10 @@ class RouterPorts:
             await asyncio.gather(*(mapper.close() for mapper in self._mappers))
 
     async def _keep_mapped(self, mapper: PortMapper, first_request: asyncio.Task[float]) -> None:
-        delay_s = await first_request
+        has_failed = first_request.done() and first_request.exception() is not None
+        delay_s = await (mapper.refresh() if has_failed else first_request)
         while True:
             if mapper.mapping is not None:
                 self._on_address(mapper.mapping.external_address)
-            await asyncio.sleep(delay_s)
+            await idle(delay_s)
             delay_s = await mapper.refresh()

@@ -7,7 +7,6 @@ replaced just like one that disconnects.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import hashlib
 import logging
 from collections.abc import Awaitable, Callable
@@ -16,6 +15,7 @@ from typing import Protocol
 from weakref import WeakSet
 
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import contain_errors, idle
 from coopnode.p2p.address_policy import (
     AddressKind,
     AddressNotAllowedError,
@@ -33,7 +33,6 @@ from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.peer_client import PeerClient
 from coopnode.p2p.reachability.service import ReachabilityService
 from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, connect_websocket
-from coopnode.p2p.task_errors import contain_errors
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import CIRCUIT_TOKEN_TTL_MS
@@ -155,15 +154,13 @@ class CircuitRelayClient:
         """Maintain the reservations, and call *announce* with the relays whenever they change. Never returns."""
         while True:
             self._wake.clear()
-            with contain_errors("maintaining circuit relays"):
+            with contain_errors():
                 self._update_links(dialer)
                 relays, now_ms = self.status.relays, self._context.env.monotonic_ms()
                 if relays != self._announced and not self._announcements.try_consume(now_ms, 1):
                     await announce(relays)
                     self._announced = relays
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(POLL_INTERVAL_S):
-                    await self._wake.wait()
+            await idle(POLL_INTERVAL_S, self._wake)
 
     async def stop(self) -> None:
         """End all circuits. Call after the gossip service has stopped."""

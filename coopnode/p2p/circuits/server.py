@@ -21,6 +21,7 @@ from functools import partial
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import idle
 from coopnode.p2p.circuits.call_limiter import CallLimiter
 from coopnode.p2p.circuits.splice import splice_sockets
 from coopnode.p2p.circuits.traffic import DailyTraffic, load_traffic, save_traffic
@@ -140,7 +141,7 @@ class CircuitRelayServer:
     async def run(self) -> None:
         """End the reservations that no longer qualify, and save the traffic count. Never returns."""
         while True:
-            await asyncio.sleep(CHECK_INTERVAL_S)
+            await idle(CHECK_INTERVAL_S)
             self._check_reservations()
             if self._context.env.monotonic_ms() - self._saved_ms >= SAVE_INTERVAL_MS:
                 await self._save_traffic()

@@ -15,10 +15,11 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.core.supervision import contain_errors, idle, waiting
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets, wait_for_event
+from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
@@ -117,17 +118,15 @@ class MessageDeliveryService:
     async def run(self) -> None:
         """Deliver due messages until cancelled."""
         background_tasks = [
-            asyncio.create_task(self._poll_relays_loop(), name="relay polling"),
-            asyncio.create_task(self._maintenance_loop(), name="message maintenance"),
+            self._host.context.tasks.start("relay polling", self._poll_relays_loop),
+            self._host.context.tasks.start("message maintenance", self._maintenance_loop),
         ]
         try:
             while True:
                 self._wake.clear()
-                try:
+                with contain_errors():  # a restart would cancel the running deliveries
                     await self._start_due_deliveries()
-                except Exception:  # keep the loop running
-                    log.exception("Message delivery loop failed")
-                await wait_for_event(self._wake, POLL_INTERVAL_S)
+                await idle(POLL_INTERVAL_S, self._wake)
         finally:
             for task in (*background_tasks, *self._deliveries.values()):
                 task.cancel()
@@ -140,10 +139,10 @@ class MessageDeliveryService:
         )
         check_recovery_requests = True  # a crash may have interrupted the handling of a recovery request
         while True:
-            await wait_for_event(self._run_maintenance, RETRY_DELAY_S if startup_runs else MAINTENANCE_INTERVAL_S)
+            await idle(RETRY_DELAY_S if startup_runs else MAINTENANCE_INTERVAL_S, self._run_maintenance)
             self._run_maintenance.clear()
             startup_runs = max(0, startup_runs - 1)
-            try:
+            with contain_errors():
                 await self._publish_contact()
                 await self._host.run_action(
                     partial(
@@ -151,8 +150,6 @@ class MessageDeliveryService:
                     )
                 )
                 check_recovery_requests = False
-            except Exception:  # keep the loop running
-                log.exception("Message maintenance failed")
 
     # Outgoing
 
@@ -237,15 +234,18 @@ class MessageDeliveryService:
                     await asyncio.gather(
                         *(self._fetch_from_relay(relay_id, addresses, 0) for relay_id, addresses in relays.items())
                     )
-                    await wait_for_event(self._poll_relays, RELAY_POLL_INTERVAL_S if relays else RETRY_DELAY_S)
+                    await idle(RELAY_POLL_INTERVAL_S if relays else RETRY_DELAY_S, self._poll_relays)
                     continue
                 for relay_id, addresses in relays.items():
                     if relay_id not in polls:
                         polls[relay_id] = asyncio.create_task(self._long_poll(relay_id, addresses))
                 if not polls:
-                    await wait_for_event(self._poll_relays, RETRY_DELAY_S)
+                    await idle(RETRY_DELAY_S, self._poll_relays)
                     continue
-                done, _ = await asyncio.wait(polls.values(), timeout=RETRY_DELAY_S, return_when=asyncio.FIRST_COMPLETED)
+                with waiting():
+                    done, _ = await asyncio.wait(
+                        polls.values(), timeout=RETRY_DELAY_S, return_when=asyncio.FIRST_COMPLETED
+                    )
                 polls = {relay_id: task for relay_id, task in polls.items() if task not in done}
         finally:
             for task in polls.values():

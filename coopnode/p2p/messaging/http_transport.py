@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError, PeerTimeoutError, PeerUnreachableError
@@ -36,12 +35,3 @@ async def post_packets(
     except PeerUnreachableError as error:
         raise PeerRequestError(DeliveryFailure.UNREACHABLE if addresses else DeliveryFailure.NO_ADDRESS) from error
     return response.body
-
-
-async def wait_for_event(event: asyncio.Event, timeout_s: float) -> None:
-    """Wait until *event* is set or the timeout expires."""
-    try:
-        async with asyncio.timeout(timeout_s):
-            await event.wait()
-    except TimeoutError:
-        pass

@@ -19,6 +19,7 @@ from urllib.parse import urlsplit
 
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import contain_errors, idle
 from coopnode.p2p.address_policy import (
     AddressKind,
     AddressSource,
@@ -35,7 +36,6 @@ from coopnode.p2p.reachability.gateway import get_source_address
 from coopnode.p2p.reachability.pcp import NONCE_BYTES
 from coopnode.p2p.reachability.port_mapper import POLL_INTERVAL_S, PortMapper
 from coopnode.p2p.reachability.status import ReachabilityStatus
-from coopnode.p2p.task_errors import contain_errors
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
 from coopnode.storage import StorageUnavailableError, Transaction
 
@@ -193,13 +193,11 @@ class ReachabilityService:
 
     async def run(self) -> None:
         """Keep the URLs current until canceled, then remove the port mapping."""
-        search = asyncio.create_task(self._search_addresses(), name="address search")
+        search = self._context.tasks.start("address search", self._search_addresses)
         try:
             while True:
-                await asyncio.sleep(TICK_INTERVAL_S)
-                if search.done():
-                    search.result()  # an unexpected error must not go unnoticed
-                with contain_errors("checking this node's URLs"):
+                await idle(TICK_INTERVAL_S)
+                with contain_errors():
                     await self.check_due_urls()
         finally:
             search.cancel()
@@ -266,7 +264,7 @@ class ReachabilityService:
         while self._should_search:
             delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
             if self._mapper is not None and not has_public_address(socket.AF_INET):
-                with contain_errors("mapping a port"):
+                with contain_errors():
                     delay_s = await self._mapper.refresh()
                 if mapping := self._mapper.mapping:
                     urls.insert(0, mapping.url)
@@ -274,7 +272,7 @@ class ReachabilityService:
             urls = [url for url in (*self._configured_urls, *urls) if classify_url(url) is AddressKind.PUBLIC]
             self._checks = {url: self._checks.get(url) or UrlCheck() for url in urls}
             self._has_searched.set()
-            await asyncio.sleep(delay_s)
+            await idle(delay_s)
 
     def _find_public_urls(self) -> list[str]:
         """Return a URL for each of this machine's public addresses on which the node listens."""

@@ -1,4 +1,4 @@
-"""The dashboard's setup checklist, computed from the node's state, and its notices about settings and backups."""
+"""The dashboard's setup checklist, computed from the node's state, and its notices for the owner."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ HIDDEN_KEY = "setup_checklist_hidden"
 
 @dataclass(frozen=True, slots=True)
 class NodeNotices:
-    """What the owner has to know about settings and backups."""
+    """What the owner has to know about settings, backups and background tasks."""
 
     needs_restart: list[Message]
     """The labels of the settings that wait for a restart."""
@@ -42,6 +42,7 @@ class NodeNotices:
 def get_node_notices(node: NodeRuntime) -> NodeNotices:
     """Return the notices for `admin/node_notices.html`."""
     problems = [] if node.backups.failure is None else [node.backups.failure.warning]
+    problems += [task.warning for task in node.context.tasks.list_stalled()]
     try:
         pending = [SETTINGS[name].label for name in node.settings.list_pending()]
     except NodeError as error:  # the file was edited by hand, and the next start would fail

@@ -17,9 +17,10 @@ from msgspec import Meta
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import ApiRequest
 from coopnode.core.post_commit import PostCommit
+from coopnode.core.supervision import idle
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging import relay
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, wait_for_event
+from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
@@ -63,7 +64,7 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         try:
             stored = await node.run_action(lambda tx: (_answer_poll(node, tx, envelope), PostCommit()))
             if not stored and wait_s and not node.recent_changes.is_closed:
-                await wait_for_event(arrived, wait_s)
+                await idle(wait_s, arrived)
                 stored = await node.run_action(lambda tx: (_answer_poll(node, tx, envelope), PostCommit()))
         finally:
             node.recent_changes.close_callbacks.discard(arrived.set)

@@ -13,13 +13,14 @@ import resource
 from collections import OrderedDict, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
+from coopnode.core.supervision import TaskSupervisor, idle
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.web.middleware.rate_limit import (
     MAX_TRACKED_CLIENTS,
@@ -146,7 +147,7 @@ class ConnectionLimiter:
     async def run_sweeper(self, get_server: Callable[[], web.Server | None]) -> None:
         """Abort the server's stalled and excess connections once a second until cancelled."""
         while True:
-            await asyncio.sleep(SWEEP_INTERVAL_S)
+            await idle(SWEEP_INTERVAL_S)
             self.expire_blocks()
             server = get_server()
             if server is not None:
@@ -217,7 +218,7 @@ CONNECTION_LIMITER_KEY = web.AppKey("connections", ConnectionLimiter)
 
 
 def create_limited_runner(
-    app: web.Application, config: NodeConfig, env: Environment, shutdown_timeout_s: float
+    app: web.Application, config: NodeConfig, env: Environment, shutdown_timeout_s: float, tasks: TaskSupervisor
 ) -> web.AppRunner:
     """Create a runner for a public port, with connection limits. In-flight requests get `shutdown_timeout_s`."""
     limiter = app[CONNECTION_LIMITER_KEY] = ConnectionLimiter(env)
@@ -234,7 +235,7 @@ def create_limited_runner(
     )
 
     async def sweeper_context(_: web.Application) -> AsyncIterator[None]:
-        task = asyncio.create_task(limiter.run_sweeper(lambda: runner.server), name="connections")
+        task = tasks.start("connection limits", partial(limiter.run_sweeper, lambda: runner.server))
         yield
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

@@ -15,6 +15,7 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Middleware
 
 from coopnode.core import own_records
+from coopnode.core.supervision import idle
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.storage import StorageError, Transaction
@@ -76,12 +77,12 @@ class StorefrontTraffic:
                 return
         self._counts[key, self._node.context.env.now_ms() // DAY_MS, is_embed] += 1
         if self._saver is None or self._saver.done():
-            self._saver = asyncio.create_task(self._save_periodically(), name="storefront visits")
+            self._saver = self._node.context.tasks.start("storefront visits", self._save_periodically)
 
     async def _save_periodically(self) -> None:
         while self._counts:
             await self.save()
-            await asyncio.sleep(SAVE_INTERVAL_S)
+            await idle(SAVE_INTERVAL_S)
 
     async def save(self) -> None:
         """Write the pending counts."""

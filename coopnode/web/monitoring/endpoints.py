@@ -27,7 +27,7 @@ def create_routes(
     """Return the monitoring routes."""
 
     async def healthz(_: web.Request) -> web.Response:
-        """Liveness probe: the process responds and all its tasks are running."""
+        """Liveness probe: the process responds and can use its database."""
         return _text_response("ok") if readiness.is_alive else _text_response("This node has failed.", 503)
 
     async def readyz(_: web.Request) -> web.Response:

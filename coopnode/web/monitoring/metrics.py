@@ -19,6 +19,7 @@ from coopnode.common.i18n import _
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
+from coopnode.core.supervision import TaskSupervisor
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
 from coopnode.node.liveness import report as liveness
@@ -82,7 +83,7 @@ class MetricsCollector:
         """Return warnings for the operator: why the node is not ready, reverse proxy problems and failed backups."""
         failure = self._node.backups.failure
         backup_warnings = [] if failure is None else [str(failure.warning)]
-        return [*await self._readiness.get_unready_reasons(), *self._get_proxy_warnings(), *backup_warnings]
+        return [*await self._readiness.list_node_problems(), *self._get_proxy_warnings(), *backup_warnings]
 
     async def get_series(self) -> list[MetricFamily]:
         """Return all metrics as Prometheus series."""
@@ -104,6 +105,7 @@ class MetricsCollector:
                 "Items rejected since the data directory was created.",
                 reasons,
             ),
+            *_get_task_series(node.context.tasks),
             *node.context.ingest.stats.collect_metrics(),
             *self._request_metrics.get_series(),
         ]
@@ -130,6 +132,22 @@ def _to_metric_families(metrics: msgspec.Struct) -> Iterator[MetricFamily]:
         yield MetricFamily(
             meta.title, "counter" if meta.title.endswith("_total") else "gauge", meta.description, [({}, value)]
         )
+
+
+def _get_task_series(tasks: TaskSupervisor) -> Iterator[MetricFamily]:
+    stalled = {task.name for task in tasks.list_stalled()}
+    yield MetricFamily(
+        "coopnode_task_stalled",
+        "gauge",
+        "1 if the background task keeps failing or hangs.",
+        [({"task": name}, name in stalled) for name in tasks.failure_counts],
+    )
+    yield MetricFamily(
+        "coopnode_task_failures_total",
+        "counter",
+        "Unexpected errors in the background task.",
+        [({"task": name}, count) for name, count in tasks.failure_counts.items()],
+    )
 
 
 def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterator[MetricFamily]:

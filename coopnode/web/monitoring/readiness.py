@@ -32,11 +32,19 @@ class ReadinessChecker:
 
     @property
     def is_alive(self) -> bool:
-        """Whether all of the node's tasks are still running."""
+        """False once a task has found the database unusable."""
         return self._node.failed is None or not self._node.failed.done()
 
     async def get_unready_reasons(self) -> list[str]:
         """Return why the node is not ready, or an empty list."""
+        stalled = [
+            _("The background task '{name}' makes no progress.", name=task.name)
+            for task in self._node.context.tasks.list_stalled()
+        ]
+        return [*await self.list_node_problems(), *stalled]
+
+    async def list_node_problems(self) -> list[str]:
+        """Return the reasons other than stalled tasks, which the operator sees with their causes instead."""
         node = self._node
         if node.failed is None:
             return [_("This node is starting.")]

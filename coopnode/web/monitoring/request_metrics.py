@@ -14,6 +14,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from coopnode.common.metrics import HistogramMetric, MetricFamily
+from coopnode.core.supervision import TaskSupervisor, idle
 from coopnode.web.middleware.fair_queue import SEARCH_ROUTES
 from coopnode.web.middleware.rate_limit import detect_untrusted_proxy
 from coopnode.web.middleware.responses import Handler
@@ -83,9 +84,9 @@ class RequestMetrics:
 
         return record_request
 
-    async def lag_monitor_context(self, _: web.Application) -> AsyncIterator[None]:
+    async def lag_monitor_context(self, tasks: TaskSupervisor, _: web.Application) -> AsyncIterator[None]:
         """Measure event loop lag for the lifetime of the application."""
-        task = asyncio.create_task(self._measure_lag(), name="loop-lag")
+        task = tasks.start("event loop lag", self._measure_lag)
         yield
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
@@ -94,7 +95,7 @@ class RequestMetrics:
         clock = asyncio.get_running_loop().time
         while True:
             started_s = clock()
-            await asyncio.sleep(LAG_SAMPLE_INTERVAL_S)
+            await idle(LAG_SAMPLE_INTERVAL_S)
             lag_s = max(0.0, clock() - started_s - LAG_SAMPLE_INTERVAL_S)
             self._loop_lag.observe(lag_s)
             self._recent_lags.append(lag_s)

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.https_config import HTTPS_OFF
+from coopnode.core.supervision import TaskSupervisor
 from coopnode.node.setup.builder import NodeBuilder
 from coopnode.web.listener import PublicListener
 from coopnode.web.middleware import responses
@@ -35,7 +36,7 @@ async def serve_setup(builder: NodeBuilder, config: NodeConfig, on_ready: Callab
     """
     shutdown = ShutdownController()
     app = create_setup_app(builder, config, shutdown.restart)
-    runner = create_limited_runner(app, config, builder.env, SHUTDOWN_TIMEOUT_S)
+    runner = create_limited_runner(app, config, builder.env, SHUTDOWN_TIMEOUT_S, TaskSupervisor())
     await runner.setup()
     listener = PublicListener(runner)
     try:

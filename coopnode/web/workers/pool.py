@@ -12,12 +12,14 @@ import logging
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import partial
 
 import aiohttp
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Middleware
 from yarl import URL
 
+from coopnode.core.supervision import idle, waiting
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -114,16 +116,15 @@ class WorkerPool:
 
         A node that stores only some catalogs starts none, because workers cannot forward queries to other nodes.
         """
+        tasks = self.node.context.tasks
         if self.node.context.config.database_url:
-            self._tasks = [asyncio.create_task(self.node.write(publish_worker_info, self.node), name="worker-info")]
+            self._tasks = [tasks.start("worker info", lambda: self.node.write(publish_worker_info, self.node))]
         worker_count = self.node.context.config.workers
         if not worker_count or self.node.context.scope.replica is not ReplicaMode.FULL:
             return
         self.node.indexer.on_change = self._broadcast_change
-        self._tasks += [
-            asyncio.create_task(self._supervise(index), name=f"worker {index}") for index in range(worker_count)
-        ]
-        self._tasks.append(asyncio.create_task(self._broadcast_progress(), name="workers"))
+        self._tasks += [tasks.start("worker process", partial(self._supervise, index)) for index in range(worker_count)]
+        self._tasks.append(tasks.start("worker updates", self._broadcast_progress))
 
     async def stop(self) -> None:
         """Stop all workers."""
@@ -241,7 +242,8 @@ class WorkerPool:
                 while not path.exists() and not exited.done():
                     await asyncio.wait([exited], timeout=0.05)
                 worker.is_ready = not exited.done()
-                await exited
+                with waiting():
+                    await exited
             finally:
                 del self.workers[index]
                 if process.returncode is None:
@@ -268,11 +270,7 @@ class WorkerPool:
                 for worker in self.workers.values():
                     worker.send(ipc.encode_message(ipc.PROGRESS_MESSAGE, searchable_seq=current[0], block=current[1]))
             if current[0] < self._seq:
-                await asyncio.sleep(INDEX_POLL_INTERVAL_S)
+                await idle(INDEX_POLL_INTERVAL_S)
                 continue
             self._changed.clear()
-            try:
-                async with asyncio.timeout(BLOCK_POLL_INTERVAL_S):
-                    await self._changed.wait()
-            except TimeoutError:
-                pass
+            await idle(BLOCK_POLL_INTERVAL_S, self._changed)

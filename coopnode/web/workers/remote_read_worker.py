@@ -189,7 +189,9 @@ async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_r
     """Run a worker until it is stopped. Raises NodeError or StorageError on a fatal error."""
     reduce_collections()
     worker = await asyncio.to_thread(RemoteWorker, data_dir, config, node_url)
-    runner = create_limited_runner(create_app(worker), config, worker.node.context.env, SHUTDOWN_TIMEOUT_S)
+    runner = create_limited_runner(
+        create_app(worker), config, worker.node.context.env, SHUTDOWN_TIMEOUT_S, worker.node.context.tasks
+    )
     await runner.setup()
     listener = PublicListener(runner)
     try:

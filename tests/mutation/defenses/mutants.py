@@ -437,10 +437,10 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/task_errors.py",
+        "coopnode/core/supervision.py",
         (
-            "except Exception:",
-            "except ValueError:",
+            "yield\n    except Exception as error:",
+            "yield\n    except ValueError as error:",
             "unit/p2p/test_peer_client.py::test_unexpected_error_does_not_end_the_wait_for_admission",
         ),
     ),

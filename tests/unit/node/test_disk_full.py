@@ -69,20 +69,6 @@ def test_os_errors_in_transaction_become_disk_errors(tmp_path: Path, code: int, 
     database.close()
 
 
-async def test_task_is_retried_after_disk_error() -> None:
-    attempts = []
-
-    async def work() -> None:
-        attempts.append(1)
-        if len(attempts) < 3:
-            raise StorageUnavailableError("The disk is full.")
-
-    with pytest.raises(StorageUnavailableError):  # without the wrapper the task fails and stops the node
-        await work()
-    await disk_full.retry_on_disk_error(work)
-    assert len(attempts) == 3
-
-
 @pytest.mark.on_file
 async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) -> None:
     database, caught_up = open_database(tmp_path / "node.db"), asyncio.Event()
