@@ -30,7 +30,7 @@ MAX_PAGE_SIZE = 1_000
 MAX_TARGET_CHARS = 300
 IDENTIFYING_FIELDS = ("action", "order", "sku", "proposal", "username", "role", "can_vote", "is_disabled")
 SENSITIVE_OPERATIONS = (
-    *("user.add", "user.set", "user.remove", "user.reset", "token.add", "token.revoke"),
+    *("user.add", "user.set", "user.remove", "user.reset", "user.second_factor", "token.add", "token.revoke"),
     *("webhook.add", "webhook.set", "webhook.rotate", "webhook.remove"),
     *("key.rotate", "key.protect", "key.recovery_sheet", "key.recover", "backup.snapshot"),
     *("payment.add", "payment.remove", "treasury.grant_mandate", "treasury.request_mandates"),

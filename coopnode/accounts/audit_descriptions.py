@@ -7,6 +7,7 @@ from coopnode.common.i18n import Message
 _SENSITIVE_ACTIONS: tuple[tuple[Message, *tuple[str, ...]], ...] = (
     (Message("Invited a user"), "user.add", "users.invite_user"),
     (Message("Changed a user's access"), "user.set", "users.change_user"),
+    (Message("Changed the two-factor requirement"), "user.second_factor", "users.set_second_factor_policy"),
     (Message("Removed a user"), "user.remove"),
     (Message("Reset a user's credentials"), "user.reset"),
     (Message("Changed their password"), "account.set_password"),

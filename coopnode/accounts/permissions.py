@@ -14,11 +14,16 @@ class Permission(StrEnum):
     PRODUCTS_READ = "products:read"
     PRODUCTS_WRITE = "products:write"
     """Listings, prices, images, imports, feeds, discounts and storefronts."""
+    MARKETING_READ = "marketing:read"
+    """Discounts, and storefronts with their statistics and commissions."""
+    CUSTOMER_PRICES_READ = "customer_prices:read"
+    CUSTOMER_PRICES_WRITE = "customer_prices:write"
+    """What a particular customer pays: contract price lists, quotes, and discounts and fees on an order."""
     STOCK_READ = "stock:read"
     STOCK_WRITE = "stock:write"
     ORDERS_READ = "orders:read"
     ORDERS_WRITE = "orders:write"
-    """Accept, reject and cancel orders, and write to buyers."""
+    """Accept, reject and cancel orders, change their quantities, and write to buyers."""
     SHIPMENTS_READ = "shipments:read"
     SHIPMENTS_WRITE = "shipments:write"
     PAYMENTS_READ = "payments:read"
@@ -71,10 +76,10 @@ ROLE_PERMISSIONS: Mapping[Role, frozenset[Permission]] = {
     Role.FULFILLMENT: _parse_permissions(
         "products:read stock:read stock:write orders:read orders:write shipments:read shipments:write"
     ),
-    Role.CATALOG: _parse_permissions("products:read products:write stock:read stock:write"),
+    Role.CATALOG: _parse_permissions("products:read products:write marketing:read stock:read stock:write"),
     Role.ACCOUNTANT: _parse_permissions(
         "products:read stock:read orders:read shipments:read payments:read payments:write invoices:read "
-        "invoices:write purchasing:read treasury:read treasury:write"
+        "invoices:write purchasing:read treasury:read treasury:write marketing:read customer_prices:read"
     ),
 }
 

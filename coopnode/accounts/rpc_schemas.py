@@ -27,6 +27,7 @@ class UserList(Struct):
     """All users, oldest first."""
 
     users: list[UserView]
+    is_second_factor_required: bool
 
 
 class ListUsers(RpcRequest[UserList], tag="user.list"):
@@ -60,6 +61,12 @@ class ResetUser(RpcRequest[UserView], tag="user.reset"):
     """Delete a user's password, authenticator app, passkeys, sessions and login links."""
 
     username: str
+
+
+class SetSecondFactorPolicy(RpcRequest[UserList], tag="user.second_factor"):
+    """Require every user to have a passkey or an authenticator app, or stop requiring it."""
+
+    is_required: bool
 
 
 class AuditChannel(StrEnum):

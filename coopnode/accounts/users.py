@@ -7,7 +7,16 @@ import unicodedata
 from dataclasses import replace
 
 from coopnode.accounts.permissions import Role
-from coopnode.accounts.rpc_schemas import AddUser, ListUsers, RemoveUser, ResetUser, SetUser, UserList, UserView
+from coopnode.accounts.rpc_schemas import (
+    AddUser,
+    ListUsers,
+    RemoveUser,
+    ResetUser,
+    SetSecondFactorPolicy,
+    SetUser,
+    UserList,
+    UserView,
+)
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -19,6 +28,7 @@ DEFAULT_OWNER_NAME = "owner"
 MAX_USERNAME_CHARS = 64
 LAST_USER_ID_META_KEY = "last_user_id"
 """IDs are never reused, so a new user inherits nothing from a removed one."""
+SECOND_FACTOR_META_KEY = "second_factor_required"
 _USERNAME = re.compile(rf"\w[\w.@+-]{{0,{MAX_USERNAME_CHARS - 1}}}")
 
 
@@ -69,6 +79,20 @@ def ensure_owner(tx: Transaction) -> UserRow:
     return next(iter(_list_enabled_owners(tx)), None) or create_first_owner(tx)
 
 
+def needs_second_factor(tx: Transaction, user: UserRow) -> bool:
+    """Return whether a user must add a passkey or an authenticator app before they may do anything else."""
+    return _is_password_insufficient(tx, user) and not tx.users.list_passkeys(user.user_id)
+
+
+def must_use_passkey(tx: Transaction, user: UserRow) -> bool:
+    """Return whether a user's password is refused, because it would bypass the second factor that they have."""
+    return _is_password_insufficient(tx, user) and bool(tx.users.list_passkeys(user.user_id))
+
+
+def _is_password_insufficient(tx: Transaction, user: UserRow) -> bool:
+    return not user.totp_secret and bool(tx.meta.get_int(SECOND_FACTOR_META_KEY))
+
+
 def build_user_view(tx: Transaction, user: UserRow) -> UserView:
     """Describe a user without their secrets."""
     return UserView(
@@ -90,7 +114,18 @@ def _create_user(tx: Transaction, username: str, role: Role, *, can_vote: bool) 
 
 
 def _list_users(tx: Transaction, _context: NodeContext, _request: ListUsers) -> UserList:
-    return UserList([build_user_view(tx, user) for user in tx.users.list_all()])
+    views = [build_user_view(tx, user) for user in tx.users.list_all()]
+    return UserList(views, bool(tx.meta.get_int(SECOND_FACTOR_META_KEY)))
+
+
+def _set_second_factor_policy(
+    tx: Transaction, context: NodeContext, request: SetSecondFactorPolicy
+) -> tuple[UserList, PostCommit]:
+    tx.meta.set_int(SECOND_FACTOR_META_KEY, int(request.is_required))
+    for user in tx.users.list_all():
+        if user.password_hash and must_use_passkey(tx, user):  # a session may have begun with the password alone
+            tx.sessions.delete_for_user(user.user_id)
+    return _list_users(tx, context, ListUsers()), PostCommit()
 
 
 def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> tuple[UserView, PostCommit]:
@@ -153,4 +188,5 @@ OPERATIONS = (
     mutation(SetUser, _set_user),
     mutation(RemoveUser, _remove_user),
     mutation(ResetUser, _reset_user),
+    mutation(SetSecondFactorPolicy, _set_second_factor_policy),
 )

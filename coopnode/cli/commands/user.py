@@ -12,6 +12,7 @@ from coopnode.accounts.rpc_schemas import (
     ListUsers,
     RemoveUser,
     ResetUser,
+    SetSecondFactorPolicy,
     SetUser,
     UserView,
 )
@@ -80,6 +81,22 @@ def set_user(
     else:
         status = "disabled" if changed.is_disabled else "may vote" if changed.can_vote else "may not vote"
         output.print_line(f"{changed.username}: {changed.role}, {status}.")
+
+
+@user.command("second-factor")
+@click.argument("policy", type=click.Choice(["required", "optional"]), required=False)
+@json_option
+@with_examples("coopnode user second-factor", "coopnode user second-factor required")
+@pass_state
+def set_second_factor_policy(state: CliContext, policy: str | None, *, as_json: bool) -> None:
+    """Show or set whether users need a passkey or an authenticator app."""
+    listed = state.execute(ListUsers() if policy is None else SetSecondFactorPolicy(policy == "required"))
+    if as_json:
+        output.print_json(listed)
+        return
+    output.print_line(f"A second factor is {'required' if listed.is_second_factor_required else 'optional'}.")
+    if names := [view.username for view in listed.users if not (view.has_totp or view.passkeys or view.is_disabled)]:
+        output.print_line(f"Users without one: {', '.join(names)}.")
 
 
 @user.command("reset")

@@ -29,6 +29,11 @@ class OrderChanges(Struct, kw_only=True):
     """Withdraw the discounts of earlier amendments."""
     reason: str = ""
 
+    @property
+    def affects_prices(self) -> bool:
+        """Whether anything changes apart from quantities, which are charged at the usual prices."""
+        return self != OrderChanges(quantities=self.quantities, reason=self.reason)
+
 
 class PreviewAmendment(RpcRequest[AmendmentSchema], tag="order.preview_amendment"):
     """Return what changing an order would do, without changing it."""

@@ -163,7 +163,11 @@ async def _change_credentials(admin: AdminAuth, request: web.Request, change: Cr
     env, token = admin.node.context.env, admin.get_session_token(request)
 
     def apply(tx: Transaction) -> tuple[list[str] | None, str]:
-        codes = change(tx, admin_sessions.require_session(tx, token, env.now_ms()).user)
+        before = admin_sessions.require_session(tx, token, env.now_ms())
+        codes = change(tx, before.user)
+        after = admin_sessions.require_session(tx, token, env.now_ms())
+        if after.needs_second_factor and not before.needs_second_factor:
+            raise NodeError("This shop requires a second factor. Add another one before you remove this one.")
         return codes, admin_sessions.end_other_sessions(tx, env, token)
 
     codes, new_token = await admin.node.write(apply)
@@ -195,6 +199,7 @@ async def _render_account(admin: AdminAuth, request: web.Request, errors: FormEr
         ]
         return {
             "sessions": sessions,
+            "needs_second_factor": current.needs_second_factor,
             "passkeys": tx.users.list_passkeys(user.user_id),
             "user_handle": passkeys.get_user_handle(context, user.user_id).hex(),
             "recovery_code_count": len(user.recovery_codes.split()),

@@ -40,6 +40,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         order = request.match_info["order"]
         try:
             changes = _parse_changes(form)
+            if changes.affects_prices:
+                admin.require(request, Permission.CUSTOMER_PRICES_WRITE)
             if not form.get("version", "").isdecimal():
                 preview = await admin.node.execute(PreviewAmendment(order, changes))
                 return await render(request, form, preview, "")

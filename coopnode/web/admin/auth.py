@@ -36,7 +36,7 @@ from coopnode.web.rendering import templates
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
-CONFIRM_PATH = "/admin/confirm"
+ACCOUNT_PATH, CONFIRM_PATH, LOGOUT_PATH = "/admin/account", "/admin/confirm", "/admin/logout"
 SAVED_FORM_FIELD = "saved_form"
 """Carries a submitted form, encrypted, through the page that asks the user to authenticate again."""
 
@@ -142,7 +142,11 @@ class AdminAuth:
         state, is_post = request[_STATE_KEY], request.method == "POST"
         outcome, is_audited = AuditOutcome.FAILED, is_post and request.path != CONFIRM_PATH
         try:
-            self.require(request, permission)
+            if not state.current.needs_second_factor:
+                self.require(request, permission)
+            elif "/".join(request.path.split("/")[:3]) not in (ACCOUNT_PATH, CONFIRM_PATH, LOGOUT_PATH):
+                outcome = AuditOutcome.DENIED
+                return _mark_no_store(see_other(ACCOUNT_PATH))
             if fresh:
                 self.require_fresh(request)
             response = await call()

@@ -129,6 +129,9 @@ class Authenticator:
                 code="login_failed",
             )
         self._password_throttle.record_success(client, now_ms)
+        if await self._node.read(users.must_use_passkey, user):
+            await self._record(request, user, method, AuditOutcome.DENIED)
+            raise NodeError("This shop requires a second factor. Use your passkey.", status=403, code="login_failed")
         return Authentication(user, method)
 
     async def _check_code(self, user: UserRow, code: str) -> str:

@@ -66,7 +66,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await node.execute(RemoveDiscount(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_discounts, Permission.PRODUCTS_READ)
+    yield admin.page_route(PATH, show_discounts, Permission.MARKETING_READ)
     yield admin.form_route(PATH, save_discount, Permission.PRODUCTS_WRITE)
     yield admin.form_route(f"{PATH}/remove", remove_discount, Permission.PRODUCTS_WRITE)
 

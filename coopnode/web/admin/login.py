@@ -15,12 +15,20 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import CONFIRM_PATH, SAVED_FORM_FIELD, AdminAuth, Form, read_form
+from coopnode.web.admin.auth import (
+    ACCOUNT_PATH,
+    CONFIRM_PATH,
+    LOGOUT_PATH,
+    SAVED_FORM_FIELD,
+    AdminAuth,
+    Form,
+    read_form,
+)
 from coopnode.web.admin.authenticator import Authenticator
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
 
-ADMIN_HOME, ACCOUNT_PATH = "/admin", "/admin/account"
+ADMIN_HOME = "/admin"
 DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
 
 
@@ -107,7 +115,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
     yield admin.form_route(CONFIRM_PATH, confirm_identity, Permission.ADMIN_ACCESS)
-    yield admin.form_route("/admin/logout", log_out, Permission.ADMIN_ACCESS)
+    yield admin.form_route(LOGOUT_PATH, log_out, Permission.ADMIN_ACCESS)
 
 
 def _needs_credentials(tx: Transaction, user_id: int) -> bool:

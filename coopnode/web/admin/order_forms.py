@@ -32,6 +32,7 @@ TEXT_FIELDS = (
 )
 NUMBER_FIELDS = ("shipment", "shipping_method", "payment_method")
 _SELLER_PERMISSIONS: dict[str, Permission] = {
+    OrderEventKind.QUOTE: Permission.CUSTOMER_PRICES_WRITE,
     OrderEventKind.SHIPMENT: Permission.SHIPMENTS_WRITE,
     OrderEventKind.RECEIVE_RETURN: Permission.SHIPMENTS_WRITE,
     OrderEventKind.INVOICE: Permission.INVOICES_WRITE,

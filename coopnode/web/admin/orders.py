@@ -143,8 +143,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Takes the list's filters and `accounting`."""
         filters, offset = await _parse_filters(admin, request), 0
-        if "accounting" in request.query:
-            admin.require(request, Permission.INVOICES_READ)
         headers = {
             "Content-Type": "text/csv; charset=utf-8",
             "Content-Disposition": 'attachment; filename="orders.csv"',
@@ -199,7 +197,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route(PATH, list_orders, Permission.ORDERS_READ)
     yield admin.page_route(f"{PATH}/pick-list", show_pick_list, Permission.ORDERS_READ)
-    yield admin.page_route(f"{PATH}/export", export_orders, Permission.ORDERS_READ)
+    yield admin.page_route(f"{PATH}/export", export_orders, Permission.INVOICES_READ)
     yield admin.page_route(f"{PATH}/replies", show_replies, Permission.ORDERS_READ)
     yield admin.form_route(f"{PATH}/replies", save_reply, Permission.ORDERS_WRITE)
     yield admin.form_route(f"{PATH}/replies/remove", remove_reply, Permission.ORDERS_WRITE)

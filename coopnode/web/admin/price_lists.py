@@ -139,14 +139,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         exported = await node.execute(ExportPriceList(request.query.get("name", ""), seller))
         return download_response(exported.csv, "price-list.csv", "text/csv")
 
-    yield admin.page_route(PATH, show_price_lists, Permission.PRODUCTS_READ)
-    yield admin.page_route(LIST_PATH, show_price_list, Permission.PRODUCTS_READ)
-    yield admin.page_route(f"{PATH}/export", download_price_list, Permission.PRODUCTS_READ)
-    yield admin.form_route(PATH, create_price_list, Permission.PRODUCTS_WRITE, max_bytes=MAX_UPLOAD_BYTES)
+    yield admin.page_route(PATH, show_price_lists, Permission.CUSTOMER_PRICES_READ)
+    yield admin.page_route(LIST_PATH, show_price_list, Permission.CUSTOMER_PRICES_READ)
+    yield admin.page_route(f"{PATH}/export", download_price_list, Permission.CUSTOMER_PRICES_READ)
+    yield admin.form_route(PATH, create_price_list, Permission.CUSTOMER_PRICES_WRITE, max_bytes=MAX_UPLOAD_BYTES)
     yield admin.form_route(
         PATH + "/{action:import|customers|add|remove}",
         change_price_list,
-        Permission.PRODUCTS_WRITE,
+        Permission.CUSTOMER_PRICES_WRITE,
         max_bytes=MAX_UPLOAD_BYTES,
     )
 

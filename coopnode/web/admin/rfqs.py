@@ -160,5 +160,5 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await show_answer(request, form, FormErrors({"": error.message}))
         return see_other(f"/admin/orders/{rfq.id}", side="seller")
 
-    yield admin.page_route(ANSWER_PATH, show_answer, Permission.ORDERS_WRITE)
-    yield admin.form_route(ANSWER_PATH, send_quote, Permission.ORDERS_WRITE)
+    yield admin.page_route(ANSWER_PATH, show_answer, Permission.CUSTOMER_PRICES_WRITE)
+    yield admin.form_route(ANSWER_PATH, send_quote, Permission.CUSTOMER_PRICES_WRITE)

@@ -257,7 +257,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_add_item(request, member, sku, translate_message(error), 400)
         return see_other(ADD_ITEM_PATH, member=member, sku=sku, done="license_requested")
 
-    yield admin.page_route(PATH, show_overview, Permission.PRODUCTS_READ)
+    yield admin.page_route(PATH, show_overview, Permission.MARKETING_READ)
     yield admin.form_route("/admin/storefront", save_storefront, Permission.PRODUCTS_WRITE)
     yield admin.form_route("/admin/storefront/remove", remove_storefront, Permission.PRODUCTS_WRITE)
     yield admin.form_route(f"{PATH}/license", grant_license, Permission.PRODUCTS_WRITE)
@@ -267,8 +267,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/mark-paid", mark_commission_paid, Permission.PAYMENTS_WRITE)
     yield admin.page_route(ADD_ITEM_PATH, show_add_item, Permission.PRODUCTS_WRITE)
     yield admin.form_route(ADD_ITEM_PATH, add_item, Permission.PRODUCTS_WRITE)
-    yield admin.page_route(f"{PATH}/{{key}}", show_storefront, Permission.PRODUCTS_READ)
-    yield admin.page_route(f"{PATH}/{{key}}/sharing", show_sharing, Permission.PRODUCTS_READ)
+    yield admin.page_route(f"{PATH}/{{key}}", show_storefront, Permission.MARKETING_READ)
+    yield admin.page_route(f"{PATH}/{{key}}/sharing", show_sharing, Permission.MARKETING_READ)
     yield admin.form_route(f"{PATH}/{{key}}/sharing", save_sharing, Permission.PRODUCTS_WRITE)
     yield admin.form_route(f"{PATH}/{{key}}", edit_section, Permission.PRODUCTS_WRITE)
 

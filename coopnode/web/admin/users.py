@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 from markupsafe import Markup
+from msgspec.structs import asdict
 
 from coopnode.accounts import audit
 from coopnode.accounts.permissions import Permission, Role
@@ -16,6 +17,7 @@ from coopnode.accounts.rpc_schemas import (
     ListUsers,
     RemoveUser,
     ResetUser,
+    SetSecondFactorPolicy,
     SetUser,
 )
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -41,7 +43,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        values = {"users": (await node.execute(ListUsers())).users, "form": form, "errors": errors}
+        values = {**asdict(await node.execute(ListUsers())), "form": form, "errors": errors}
         return await admin.render_page(request, "admin/users.html", lambda *_: values, status=400 if errors else 200)
 
     async def render_invitation(request: web.Request, username: str) -> web.StreamResponse:
@@ -81,6 +83,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, {}, FormErrors({"": error.message}))
         return see_other(PATH, done="user_changed")
 
+    async def set_second_factor_policy(_request: web.Request, form: Form) -> web.StreamResponse:
+        """Require a second factor of all users, or stop requiring it."""
+        await node.execute(SetSecondFactorPolicy("is_required" in form))
+        return see_other(PATH, done="user_changed")
+
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
         """Show the audit log. Query parameters: `actor`, `channel`, `q`, `since`, `sensitive`, `page`."""
         form, errors = {name: request.query.get(name, "").strip() for name in _AUDIT_FILTERS}, FormErrors()
@@ -100,6 +107,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(PATH, list_users, Permission.USERS_READ)
     yield admin.form_route(PATH, invite_user, Permission.USERS_WRITE, fresh=True)
     yield admin.form_route(f"{PATH}/change", change_user, Permission.USERS_WRITE, fresh=True)
+    yield admin.form_route(f"{PATH}/second-factor", set_second_factor_policy, Permission.USERS_WRITE, fresh=True)
     yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, Permission.AUDIT_READ)
 
 

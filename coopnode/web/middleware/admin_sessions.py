@@ -44,9 +44,13 @@ class UserSession:
 
     session: SessionRow
     user: UserRow
+    needs_second_factor: bool
+    """Whether the user is limited to their own account until they add one."""
 
     def can(self, permission: Permission) -> bool:
         """Return whether the user has a permission."""
+        if self.needs_second_factor:
+            return False
         return permission in get_permissions(Role(self.user.role), can_vote=self.user.can_vote)
 
 
@@ -120,7 +124,7 @@ def find_session(tx: Transaction, token: str, now_ms: int) -> UserSession | None
     if session is None or is_expired(session, now_ms):
         return None
     user = _get_enabled_user(tx, session.user_id)
-    return None if user is None else UserSession(session, user)
+    return None if user is None else UserSession(session, user, users.needs_second_factor(tx, user))
 
 
 def require_session(tx: Transaction, token: str, now_ms: int) -> UserSession:

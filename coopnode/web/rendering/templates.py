@@ -250,7 +250,7 @@ async def render_page(
             "request_query": request.rel_url.raw_query_string,
             "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
-            "alerts": get_alerts(tx, node.context, is_public=not is_logged_in),
+            "alerts": get_alerts(tx, node.context, is_public=not can(Permission.ADMIN_ACCESS)),
             "cut_off_since_ms": catalog.version.cut_off_since_ms,
             "forwards_searches": node.context.config.replica != ReplicaMode.FULL,
             "images": node.context.config.images,

@@ -13,6 +13,7 @@ import pytest
 
 from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser
+from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.web.app import create_app
 from coopnode.web.middleware import admin_sessions
 from tests.unit.sales.order_environment import create_environment
@@ -48,17 +49,18 @@ ACCESS = {
     "/admin/stock/import": ("OMCV", "OMCV"),
     "/admin/feeds": ("OMCV", "OMCV"),
     "/admin/categories": (ALL, "OMCV"),
-    "/admin/discounts": (ALL, "OMCV"),
-    "/admin/price-lists": (ALL, "OMCV"),
+    "/admin/discounts": ("OMCAV", "OMCV"),
+    "/admin/price-lists": ("OMA", "OM"),
     "/admin/storefront": ("", "OMCV"),
-    "/admin/storefronts": (ALL, "OMCV"),
+    "/admin/storefronts": ("OMCAV", "OMCV"),
     "/admin/storefronts/items": ("OMCV", "OMCV"),
     "/admin/storefronts/mark-paid": ("", "OMA"),
     # Orders. The form of an order checks a permission for each action; see test_users.py.
     "/admin/orders": ("OMFA", "OMF"),
     "=/admin/orders/{order}": ("OMFA", "OMFA"),
     "/admin/orders/{order}/edit": ("OMF", "OMF"),
-    "/admin/orders/{order}/quote": ("OMF", "OMF"),
+    "/admin/orders/{order}/quote": ("OM", "OM"),
+    "/admin/orders/export": ("OMA", ""),
     "/admin/orders/{order}/erase": ("", "OM"),
     "/admin/orders/{order}/refund": ("", "OMA"),
     "/admin/orders/{order}/invoice": ("", "OMA"),
@@ -217,4 +219,23 @@ async def test_fulfillment_sees_neither_purchases_nor_the_accounting_export(tmp_
             session = await start_session(node, role)
             for path in (*paths, *exports):
                 assert (await session.get(path)).status == status, (role, path)
+    market.net.close()
+
+
+async def test_fulfillment_changes_quantities_but_no_price(tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    order = market.buy()
+    path, price_fields = f"/admin/orders/{order}", {"discount": "100%", "shipping_fee": "0", "keep_prices": "1"}
+    async with serve_member(market.net, "anna") as node:
+        await node.node.execute(AddUser("packer", Role.FULFILLMENT))
+        session, before = await start_session(node, "packer"), await node.node.execute(GetOrder(order))
+        form = {"currency": "EUR", "version": str(before.version), "side": "seller"}
+        page = (await session.get(f"{path}/edit")).text
+        for name, value in price_fields.items():
+            assert f'name="{name}"' not in page
+            assert is_denied(await session.post_form(f"{path}/edit", **form, **{name: value}))
+        assert (await session.post_form(path, **form, action="amend", amount="1")).status == 400
+        assert (await node.node.execute(GetOrder(order))).total == before.total
+        assert (await session.post_form(f"{path}/edit", **form, sku0="flour", quantity0="1")).status == 303
+        assert (await node.node.execute(GetOrder(order))).total != before.total
     market.net.close()

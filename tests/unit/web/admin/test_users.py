@@ -22,6 +22,7 @@ from coopnode.node.rpc_schemas import LoginLink
 from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings
 from coopnode.sales.payments.rpc_schemas import ListPaymentMethods
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.users import PasskeyRow
 from coopnode.web.admin.order_forms import get_required_permission
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import admin_sessions
@@ -118,6 +119,31 @@ async def test_weak_passwords_are_rejected(owner: AdminSession) -> None:
     ):
         assert message in parse_page(await submit(owner, "/admin/account/password", new_password=password), 400).text
     assert (await log_in(owner.node, username=" Owner ")).status == 303
+
+
+async def test_required_second_factor_limits_a_user_to_adding_one(owner: AdminSession) -> None:
+    await submit(owner, "/admin/users/second-factor", is_required="1")
+    for response in (
+        await owner.get("/admin"),
+        await owner.get("/admin/orders"),
+        await submit(owner, "/admin/users/second-factor"),
+    ):
+        assert response.headers["Location"] == "/admin/account"
+    assert "requires a second factor" in (await owner.get("/admin/account")).text
+    await enable_totp(owner)
+    assert (await submit(owner, "/admin/account/totp/remove")).status == 409
+    assert (await owner.get("/admin/orders")).status == 200
+    await submit(owner, "/admin/users/second-factor")
+    assert (await submit(owner, "/admin/account/totp/remove")).status == 303
+
+
+async def test_password_does_not_bypass_a_required_passkey(owner: AdminSession) -> None:
+    passkey = PasskeyRow(b"id", 1, "localhost", "Phone", b"key", 0, 0)
+    await owner.node.node.write(lambda tx: tx.users.save_passkey(passkey))
+    earlier = to_session(owner.node, await log_in(owner.node))
+    await submit(owner, "/admin/users/second-factor", is_required="1")
+    assert not await is_logged_in(earlier)
+    assert "Use your passkey" in parse_page(await log_in(owner.node), 403).text
 
 
 async def test_failed_login_does_not_reveal_users(owner: AdminSession) -> None:
