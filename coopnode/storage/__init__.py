@@ -6,6 +6,7 @@ on commit (WAL, synchronous=FULL).
 
 from coopnode.storage.database import (
     Database,
+    RejectedValueError,
     StaleDatabaseError,
     StorageError,
     StorageUnavailableError,
@@ -13,4 +14,12 @@ from coopnode.storage.database import (
 )
 from coopnode.storage.engines import open_database
 
-__all__ = ["Database", "StaleDatabaseError", "StorageError", "StorageUnavailableError", "Transaction", "open_database"]
+__all__ = [
+    "Database",
+    "RejectedValueError",
+    "StaleDatabaseError",
+    "StorageError",
+    "StorageUnavailableError",
+    "Transaction",
+    "open_database",
+]

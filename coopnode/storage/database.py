@@ -93,10 +93,17 @@ class IncompatibleSchemaError(StorageError):
     """The database is intact, but was written by a version of coopnode whose schema this one cannot use."""
 
 
-class WrappedStorageError(sqlite3.OperationalError):
-    """Wraps a `StorageError` from another backend as a sqlite3 exception."""
+class RejectedValueError(Exception):
+    """The database refused a statement because of its values, as with a violated constraint or an overflow.
 
-    def __init__(self, storage_error: StorageError) -> None:
+    Not a `StorageError`: the database still works, so only the request or item that supplied the values fails.
+    """
+
+
+class WrappedStorageError(sqlite3.OperationalError):
+    """Wraps an error from another backend as a sqlite3 exception."""
+
+    def __init__(self, storage_error: StorageError | RejectedValueError) -> None:
         super().__init__(str(storage_error))
         self.storage_error = storage_error
 
@@ -381,13 +388,17 @@ _DISK_ERROR_TEXTS = {
     errno.EIO: "disk I/O error",
 }
 """Maps OS errors to SQLite's messages, since transactions also write small files next to the database."""
+_VALUE_ERROR_TEXTS = ("Error binding", "integer overflow", "too many SQL variables", "LIKE or GLOB pattern")
+"""How SQLite's messages about values begin, where the exception's class does not tell."""
 
 
-def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError:
-    """Convert a SQLite or OS error into a `StorageError` that tells the operator what to do."""
+def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError | RejectedValueError:
+    """Convert a SQLite or OS error into one that tells the operator what to do."""
     if isinstance(error, WrappedStorageError):
         return error.storage_error
     text = _DISK_ERROR_TEXTS.get(error.errno or 0, "") if isinstance(error, OSError) else str(error)
+    if isinstance(error, sqlite3.IntegrityError | sqlite3.DataError) or text.startswith(_VALUE_ERROR_TEXTS):
+        return RejectedValueError(text)
     if "disk is full" in text:
         return StorageUnavailableError(
             f"The disk is full. Free up space in {path.parent} and try again. No data was lost."

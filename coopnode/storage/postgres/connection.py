@@ -11,7 +11,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from coopnode.storage.database import StaleDatabaseError, StorageError, StorageUnavailableError, WrappedStorageError
+from coopnode.storage.database import (
+    RejectedValueError,
+    StaleDatabaseError,
+    StorageError,
+    StorageUnavailableError,
+    WrappedStorageError,
+)
 from coopnode.storage.postgres import connect
 from coopnode.storage.postgres import dsn as postgres_dsn
 from coopnode.storage.postgres.dialect import translate_batch_sql, translate_sql
@@ -285,12 +291,14 @@ def _translate_errors() -> Iterator[None]:
         raise WrappedStorageError(translate_postgres_error(error)) from error
 
 
-def translate_postgres_error(error: PostgresError) -> StorageError:
-    """Convert a `PostgresError` into a `StorageError` that tells the operator what to do."""
+def translate_postgres_error(error: PostgresError) -> StorageError | RejectedValueError:
+    """Convert a `PostgresError` into one that tells the operator what to do."""
     if error.code in _TRANSIENT_ERRORS:
         return StorageUnavailableError(_TRANSIENT_ERRORS[error.code])
     if error.code in _PERMANENT_ERRORS:
         return StorageError(_PERMANENT_ERRORS[error.code])
+    if error.code[:2] in ("22", "23", "54"):  # data exception, constraint violation, program limit exceeded
+        return RejectedValueError(f"PostgreSQL error: {error}")
     if error.code[:2] in ("", "08", "57"):
         return StorageUnavailableError(
             "The PostgreSQL server is not responding. Start it or fix the network connection; the node then "

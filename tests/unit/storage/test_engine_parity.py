@@ -20,7 +20,7 @@ import pytest
 
 from coopnode.common.i18n import Message
 from coopnode.protocol.errors import ProtocolError
-from coopnode.storage import Database, StorageError, Transaction, database, open_database
+from coopnode.storage import Database, RejectedValueError, StorageError, Transaction, database, open_database
 from coopnode.storage.tables import inventory, orders
 from coopnode.storage.tables.messages import MAX_INT64
 from tests.support import postgres
@@ -118,7 +118,7 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
 
     try:
         result = store.write_unsynced(call)
-    except (StorageError, ProtocolError, TypeError, ValueError, LookupError) as error:
+    except (RejectedValueError, StorageError, ProtocolError, TypeError, ValueError, LookupError) as error:
         return type(error)
     if name in ROW_ID_METHODS:
         return len(result) if isinstance(result, list) else None

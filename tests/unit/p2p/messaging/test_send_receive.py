@@ -17,7 +17,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.protocol.messaging import messages
-from coopnode.storage import StorageError
+from coopnode.storage import RejectedValueError
 from coopnode.storage.tables.messages import MessageTable
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -59,7 +59,7 @@ def test_duplicate_is_acknowledged_and_has_no_effect(market: OrderEnvironment) -
 def test_duplicate_raises_without_position_check(market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     market.buy()
     monkeypatch.setattr(MessageTable, "get_id_at", lambda *_: None)
-    with pytest.raises(StorageError):
+    with pytest.raises(RejectedValueError):
         deliver(market, *market.post.sent[0][1:])
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from coopnode.storage import (
     Database,
+    RejectedValueError,
     StaleDatabaseError,
     StorageError,
     StorageUnavailableError,
@@ -247,7 +248,7 @@ def test_connection_errors_are_translated(code: str, sentence: str) -> None:
 
 
 def test_unexpected_error_message_is_passed_through(store: Database) -> None:
-    with pytest.raises(StorageError, match="PostgreSQL error: division by zero"):
+    with pytest.raises(RejectedValueError, match="PostgreSQL error: division by zero"):
         store.read(lambda tx: tx.connection.execute("SELECT 1 / 0"))
 
 
@@ -267,7 +268,7 @@ def test_values_round_trip(store: Database) -> None:
     assert store.read(lambda tx: list(tx.connection.execute(select_all, (0,)))) == [(*row, 0) for row in (*rows, last)]
     select_sum = "SELECT sum(expires_at_ms), max(NULL) FROM stock_reservations WHERE quantity_milli < ?"
     assert store.read(lambda tx: tx.connection.execute(select_sum, (4,)).fetchone()) == (1 << 64, None)
-    with pytest.raises(StorageError, match="out of range"):
+    with pytest.raises(RejectedValueError, match="out of range"):
         store.read(lambda tx: tx.connection.execute(select_sum, (1 << 63,)))
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.storage import Database, StorageError, Transaction, open_database
+from coopnode.storage import Database, RejectedValueError, Transaction, open_database
 from coopnode.storage.tables.messages import OutboxEntry
 
 ANNA, BERT = b"a" * 20, b"b" * 20
@@ -31,7 +31,7 @@ def put_message(tx: Transaction, number: int, author: bytes = ANNA, at_ms: int =
 def test_duplicate_message_position_is_rejected(tmp_path: Path) -> None:
     db: Database = open_database(tmp_path / "node.db")
     db.write(lambda tx: put_message(tx, 0))
-    with pytest.raises(StorageError):
+    with pytest.raises(RejectedValueError):
         db.write(lambda tx: put_message(tx, 0))
     db.close()
 
