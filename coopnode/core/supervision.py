@@ -123,6 +123,19 @@ class TaskSupervisor:
             await asyncio.sleep(STORAGE_RETRY_DELAY_S if is_temporary else backoff_s)
 
 
+def repeat(interval_s: float, step: Callable[[], Awaitable[object]]) -> TaskWork:
+    """Return a task that runs `step` at once, and again `interval_s` after each run."""
+
+    async def run() -> None:
+        while True:
+            await step()
+            if (state := _get_own_state()) is not None:
+                state.has_round_failed = False  # after a restart, do not wait a whole interval to end the warning
+            await idle(interval_s)
+
+    return run
+
+
 async def idle(timeout_s: float | None, wakeup: asyncio.Event | None = None) -> bool:
     """End the current task's round, and wait for `wakeup` or the timeout. Return whether `wakeup` ended the wait."""
     with waiting():

@@ -11,7 +11,9 @@ from enum import IntEnum
 
 import msgspec
 
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory import price_schedules
 from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_price, replace_price
@@ -20,10 +22,12 @@ from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.trie.draft_diff import load_own_records
 
 MAX_PRICE_CHANGES = 1_000
 """The number of due prices that one transaction changes."""
+_NEVER_MS = 2**62
 
 
 class Visibility(IntEnum):
@@ -95,10 +99,44 @@ def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int
 
 
 def apply_due_prices(tx: Transaction, context: NodeContext) -> PostCommit:
-    """Publish the prices of up to `MAX_PRICE_CHANGES` products for which a period has begun or ended."""
+    """Publish the prices of up to `MAX_PRICE_CHANGES` products for which a period has begun or ended.
+
+    A product whose price cannot be determined is set aside, and keeps its current price.
+    """
     now_ms = context.env.now_ms()
     keys = tx.imports.list_due_schedules(now_ms, MAX_PRICE_CHANGES)
-    states = load_products(tx, context, keys, now_ms)
+    try:
+        states = _load_priced_products(tx, context, keys, now_ms)
+    except Exception:
+        states = {}
+        for key, schedule in tx.imports.get_schedules(keys).items():
+            try:
+                states |= _load_priced_products(tx, context, [key], now_ms)
+            except Exception as error:
+                keys.remove(key)
+                set_aside(tx, PRICE_CHANGE_JOB, key.decode(), error, now_ms, origin=key.decode())
+                tx.imports.save_schedule(key, _NEVER_MS, schedule)
     tx.imports.delete_schedules(key for key in keys if key not in states)
     save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)
     return context.publish(tx)
+
+
+def _load_priced_products(
+    tx: Transaction, context: NodeContext, keys: list[bytes], now_ms: int
+) -> dict[bytes, ProductState]:
+    """Like `load_products`, but also fail now, before anything is written, if a record cannot be built."""
+    states = load_products(tx, context, keys, now_ms)
+    for state in states.values():
+        state.get_record(now_ms)
+    return states
+
+
+def _retry_price_change(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+    now_ms = context.env.now_ms()
+    states = load_products(tx, context, [job.key.encode()], now_ms)
+    save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)
+    return context.publish(tx)
+
+
+PRICE_CHANGE_JOB = JobKind("price_change", Message("Apply a scheduled price"), run=in_transaction(_retry_price_change))
+JOB_KINDS = (PRICE_CHANGE_JOB,)

@@ -18,6 +18,7 @@ with lazy_imports():
     from coopnode.accounts.companies import operations as company_operations
     from coopnode.accounts.companies import rfqs as company_rfqs
     from coopnode.accounts.standing_orders import operations as standing_order_operations
+    from coopnode.accounts.standing_orders import scheduler as standing_order_scheduler
     from coopnode.catalog.categories import operations as category_operations
     from coopnode.catalog.places import gazetteer
     from coopnode.goal_rooms import calendar as room_calendar
@@ -34,7 +35,7 @@ with lazy_imports():
     from coopnode.governance.procedure import operations as procedure_operations
     from coopnode.integrations import tokens, webhooks
     from coopnode.integrations.punchout import notices as punchout_notices
-    from coopnode.inventory import bulk_actions, reorder, stock
+    from coopnode.inventory import bulk_actions, product_states, reorder, stock
     from coopnode.inventory import operations as inventory_operations
     from coopnode.inventory.exporters import operations as export_operations
     from coopnode.inventory.feeds import operations as feed_operations
@@ -121,7 +122,10 @@ _OPERATION_MODULES = {
 }
 """The modules that have `OPERATIONS`, by the part of the operations' names before the first dot."""
 
-_JOB_MODULES: dict[str, ModuleType] = {}
+_JOB_MODULES: dict[str, ModuleType] = {
+    "price_change": product_states,
+    "standing_order": standing_order_scheduler,
+}
 """The modules that have `JOB_KINDS`, by the name of the kind."""
 
 

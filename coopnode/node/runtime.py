@@ -186,7 +186,7 @@ class NodeRuntime:
             ("webhooks", self.webhooks.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
-            ("periodic-tasks", partial(periodic_tasks.run_periodic_tasks, self)),
+            *periodic_tasks.list_periodic_tasks(self),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
         ):
             self._start_task(name, work)

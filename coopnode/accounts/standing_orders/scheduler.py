@@ -9,6 +9,10 @@ the buyer is asked.
 from __future__ import annotations
 
 import dataclasses
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
 
 import msgspec
 
@@ -20,6 +24,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import JobHost, JobKind, in_transaction, set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -28,10 +33,29 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import MEMBER_SEAT
-from coopnode.storage import Transaction
+from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.companies import CompanyRole
+from coopnode.storage.tables.jobs import JobRow
+from coopnode.storage.tables.standing_orders import StandingOrderRow
 
 _ACCESS_TOKEN_CHARS = 28
+
+
+async def process_standing_order(host: JobHost, standing_id: bytes) -> None:
+    """Advance a standing order, pause it if it cannot be ordered, or else set it aside. Raises StorageError."""
+    context = host.context
+    try:
+        try:
+            await host.run_action(partial(advance_standing_order, context=context, standing_id=standing_id))
+        except NodeError as error:
+            if error.status != HTTPStatus.SERVICE_UNAVAILABLE:  # which passes by itself
+                await host.run_action(
+                    partial(pause_standing_order, context=context, standing_id=standing_id, problem=error.message)
+                )
+    except StorageError:
+        raise
+    except Exception as error:
+        await host.write(_set_aside, context, standing_id, error)
 
 
 def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: bytes) -> tuple[None, PostCommit]:
@@ -81,6 +105,37 @@ def pause_standing_order(
         models.save_standing_order(tx, context, standing)
         models.queue_notice(tx, context, standing, NoticeKind.PAUSED)
     return None, PostCommit()
+
+
+def _set_aside(tx: Transaction, context: NodeContext, standing_id: bytes, error: Exception) -> None:
+    row = tx.standing_orders.get(standing_id)
+    if row is not None and set_aside(tx, STANDING_ORDER_JOB, standing_id.hex(), error, context.env.now_ms()):
+        tx.standing_orders.save(replace(row, wake_at_ms=None))
+
+
+def _find_set_aside(tx: Transaction, job: JobRow) -> StandingOrderRow | None:
+    """Return the job's standing order, unless its owner has since changed, paused or ended it."""
+    row = tx.standing_orders.get(bytes.fromhex(job.key))
+    return row if row and row.wake_at_ms is None and not models.decode_standing_order(row).is_paused else None
+
+
+def _retry(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+    if row := _find_set_aside(tx, job):
+        tx.standing_orders.save(replace(row, wake_at_ms=context.env.now_ms()))
+    return PostCommit()
+
+
+def _discard(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    with suppress(msgspec.DecodeError):  # an unreadable one has no owner to tell
+        if row := _find_set_aside(tx, job):
+            problem = Message("It could not be processed because of a technical problem. Resume it to try again.")
+            pause_standing_order(tx, context, row.standing_id, problem)
+
+
+STANDING_ORDER_JOB = JobKind(
+    "standing_order", Message("Place a standing order"), run=in_transaction(_retry), discard=_discard
+)
+JOB_KINDS = (STANDING_ORDER_JOB,)
 
 
 def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:

@@ -14,6 +14,7 @@ from coopnode.inventory.importers import runner
 from coopnode.inventory.importers.models import DatedPrice, ImportedListing
 from coopnode.inventory.rpc_schemas import RemoveListing, UpdateProducts
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
+from coopnode.storage.tables.jobs import JobStatus
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.web.harness import MemberNode, running_node
@@ -108,3 +109,13 @@ def test_tiers_added_to_an_export_during_a_sale_are_kept(shop: ImportingShop) ->
     assert shop.import_text("sku,price,price_tiers\nH,4.00,10: 3.50\n").is_imported
     assert get_price_at(shop, "2030-08-01T00:00") == 600
     assert shop.get_listings()["H"]["price_tiers"] == [[10, 350]]
+
+
+def test_unreadable_schedule_is_set_aside_and_other_prices_change(shop: ImportingShop) -> None:
+    shop.import_rows(ImportedListing("A", HONEY, dated_prices=(SALE,)))
+    schedule = shop.context.database.read(lambda tx: tx.imports.get_schedules([b"A"]))[b"A"]
+    shop.context.write(lambda tx: tx.imports.save_schedule(b"A", 0, schedule[:-1]))
+    assert get_price_at(shop, "2030-07-02T00:00") == 400
+    job = shop.context.database.read(lambda tx: tx.jobs.get("price_change", "A"))
+    assert job is not None
+    assert (job.status, job.origin, shop.get_listings()["A"]["price_minor"]) == (JobStatus.FAILED, "A", 600)

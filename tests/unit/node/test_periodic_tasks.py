@@ -1,14 +1,13 @@
-"""Tests for periodic tasks: treasury totals and countersignatures."""
+"""Tests for the periodic update of the treasury totals."""
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.node import periodic_tasks
-from coopnode.storage import StorageUnavailableError
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import buy_flour, publish_all_accounts
@@ -24,17 +23,9 @@ class FakeTaskHost:
 
     def __init__(self, context: NodeContext) -> None:
         self.context = context
-        self.action_count = 0
-
-    async def read(self, function: Any) -> Any:
-        return self.context.database.read(function)
 
     async def write_without_sync(self, function: Any) -> int:
         return int(self.context.database.write(function))
-
-    async def run_action(self, action: Any) -> Any:
-        self.action_count += 1
-        return self.context.database.write(action)[0]
 
 
 async def test_totals_are_stored_in_background(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,11 +40,10 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
             raise StopLoopError
 
     with pytest.raises(StopLoopError):
-        await periodic_tasks.run_periodic_tasks(host, sleep)
+        await periodic_tasks.update_treasury_totals(cast("Any", host), sleep)
     assert waits == [periodic_tasks.BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
         "one member per step, then the idle interval"
     )
-    assert host.action_count == 2
     membership = host.context.require_membership()
 
     def count_stored(tx: Any) -> tuple[int, int]:
@@ -62,24 +52,3 @@ async def test_totals_are_stored_in_background(transport: FakeTransport, monkeyp
         )
 
     assert host.context.database.read(count_stored) == (3, 3)
-
-
-async def test_loop_survives_all_errors_except_disk_errors(
-    transport: FakeTransport, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    host, waits, errors = (
-        FakeTaskHost(transport.net["bert"].context),
-        list[float](),
-        [OverflowError("too large"), StorageUnavailableError("full")],
-    )
-
-    async def fail(_: Any) -> int:
-        raise errors.pop(0)
-
-    async def sleep(seconds: float) -> None:
-        waits.append(seconds)
-
-    monkeypatch.setattr(host, "write_without_sync", fail)
-    with pytest.raises(StorageUnavailableError):
-        await periodic_tasks.run_periodic_tasks(host, sleep)
-    assert waits == [periodic_tasks.IDLE_INTERVAL_S]

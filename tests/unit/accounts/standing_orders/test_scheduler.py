@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, cast
+from unittest.mock import patch
 
 import msgspec
 import pytest
@@ -27,6 +28,7 @@ from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node import periodic_tasks
 from coopnode.node.notifications import orders as order_notices
+from coopnode.node.registry import get_job_kind
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage.tables.companies import PurchaseStatus
@@ -65,6 +67,9 @@ class Site:
 
     async def read(self, function: Callable[..., Any]) -> Any:
         return self.context.database.read(function)
+
+    async def write(self, function: Callable[..., Any], *args: Any) -> Any:
+        return self.context.write(function, *args)
 
     async def run_action(self, action: Callable[..., Any]) -> Any:
         return self.company.act(lambda tx, _context: action(tx))
@@ -343,3 +348,23 @@ def test_member_manages_one_on_the_command_line(site: Site) -> None:
     assert "higher than agreed" not in run("accept-prices", prefix)
     assert "paused" in run("pause", prefix)
     assert "No standing orders" in run("end", prefix)
+
+
+@pytest.mark.parametrize("is_retried", [True, False])
+def test_unexpected_error_sets_the_order_aside_for_the_operator(site: Site, is_retried: bool) -> None:
+    site.start_as_consumer()
+    site.run_at("2027-03-27 04:00Z")
+    with patch.object(checkout, "check_out", side_effect=IndexError):
+        site.run_at("2027-03-29 04:00Z")
+    site.run_at("2027-03-29 04:01Z")
+    assert site.list_sales() == [FIRST]
+    kind: Any = get_job_kind("standing_order")
+    key = site.view().id
+    job = site.context.database.read(lambda tx: tx.jobs.get(kind.name, key))
+    if is_retried:
+        asyncio.run(kind.run(site, job))
+    else:
+        site.context.write(kind.discard, site.context, job)
+    notices = site.run_at("2027-03-29 04:02Z")
+    assert site.list_sales() == ([FIRST, SECOND] if is_retried else [FIRST])
+    assert ["technical problem" in text for _, _, text in notices] == ([] if is_retried else [True])
