@@ -493,7 +493,8 @@ def validate_config(path: Path, config: NodeConfig) -> None:
         raise NodeError(
             "{setting} is invalid: {reason}.", setting=_describe_source(path, "trusted_proxies"), reason=error
         ) from error
-    if config.email and not is_email_address(config.email):
+    # Fully validated when it is entered and used. Loading the library here would slow down every command.
+    if config.email and not re.fullmatch(r"[^@\s]+@[^@\s]+", config.email):
         raise NodeError(
             "{setting} must be an address such as shop@example.org, not {email!r}.",
             setting=_describe_source(path, "email"),
@@ -631,11 +632,6 @@ def parse_networks(texts: tuple[str, ...]) -> tuple[IPv4Network | IPv6Network, .
     if any(network.prefixlen == 0 for network in parsed):
         raise ValueError("this would let any client spoof its address; specify the proxy's address")
     return parsed
-
-
-def is_email_address(text: str) -> bool:
-    """Return whether the text is exactly one email address, without a display name."""
-    return re.fullmatch(r"[^@\s<>,;:\"()\[\]\\]+@[^@\s<>,;:\"()\[\]\\]+", text) is not None
 
 
 def save_config(path: Path, config: NodeConfig) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from coopnode.common import config
 from coopnode.common.config import LIST_SEPARATOR, SETTINGS, NodeConfig
+from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.setting_definitions import SettingDefinition, SettingValue
@@ -44,6 +45,8 @@ def parse_setting(name: str, text: str) -> SettingValue:
         if not re.fullmatch("[0-9]{1,15}", text):
             raise InvalidInputError("Enter a whole number, not '{text}'.", text=truncate_input(text)).for_field(name)
         return int(text)
+    if name == "email":
+        return parse_email(text)
     return _parse_currency(text) if name == "currency" else text
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
-from coopnode.common.config import is_email_address
+from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -114,8 +114,8 @@ def erase_guest_by_email(
     ]
     room_guests = [guest for guest in tx.goal_rooms.list_guests_with_email() if guest.email.casefold() == email]
     report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
-    is_invited = bool(tx.companies.list_invitations(request.email.strip().lower()))
-    if user := leave_companies(tx, context, request.email.strip().lower()):
+    is_invited = bool(tx.companies.list_invitations(parse_email(request.email).lower()))
+    if user := leave_companies(tx, context, parse_email(request.email).lower()):
         tx.buyer_users.delete_account(user.account_id)
     elif not (checkouts or room_guests or report_ids or is_invited):
         raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
@@ -126,16 +126,6 @@ def erase_guest_by_email(
     for report_id in report_ids:
         reports.erase_report(tx, report_id)
     return ErasedGuestData(len(checkouts), len(room_guests), len(report_ids)), mailbox.post_commit
-
-
-def parse_email(text: str) -> str:
-    """Return a validated email address, or "" if empty. Raises InvalidInputError."""
-    email = text.strip()
-    if email and not is_email_address(email):
-        raise InvalidInputError(
-            "'{email}' is not a valid email address. Enter one such as rosa@example.org.", email=truncate_input(email)
-        )
-    return email
 
 
 def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str) -> None:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import load_visibility
-from coopnode.common.config import is_email_address
+from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import get_locale
 from coopnode.common.lazy_imports import lazy_imports
@@ -83,8 +83,11 @@ def check_draft(draft: ReportDraft) -> ReportDraft:
     if draft.category not in set(ReportCategory):
         raise InvalidInputError("Select what is wrong with this listing.").for_field("category")
     explanation = parse_text(draft.explanation, "explanation", is_required=True)
-    name, email = parse_text(draft.name, "name", is_required=False, max_bytes=MAX_NAME_BYTES), draft.email.strip()
-    if email and (len(email) > MAX_NAME_BYTES or not is_email_address(email)):
+    name, email = (
+        parse_text(draft.name, "name", is_required=False, max_bytes=MAX_NAME_BYTES),
+        normalize_email(draft.email),
+    )
+    if draft.email.strip() and not email:
         raise InvalidInputError("Enter a valid email address, or leave the field empty.").for_field("email")
     if not draft.is_in_good_faith:
         raise InvalidInputError("Confirm that your report is accurate and complete.").for_field("good_faith")

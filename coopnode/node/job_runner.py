@@ -7,17 +7,16 @@ workers, and a job that failed waits for its retry in the database, so neither d
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from coopnode.core.context import DAY_MS
 from coopnode.core.jobs import JobHost, JobKind, JobResult, describe_cause, log_failure
+from coopnode.core.supervision import idle
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.jobs import JobRow, JobStatus
 
-log = logging.getLogger(__name__)
 POLL_INTERVAL_S = 5.0
 """How often to look for retries that have become due. New jobs start at once."""
 SLOW_JOB_S = 1.0
@@ -25,6 +24,8 @@ SLOW_JOB_S = 1.0
 MAX_WORKERS_PER_KIND = 200
 PURGE_INTERVAL_MS = 3_600_000
 LOG_RETENTION_MS = 30 * DAY_MS
+RETENTION_MS = {"email": 14 * DAY_MS, "sign_in_email": DAY_MS, "webhook": LOG_RETENTION_MS}
+"""The kinds of jobs that are deleted at this age even if they are not done."""
 
 
 @dataclass(slots=True)
@@ -60,9 +61,7 @@ class JobRunner:
                 self._is_woken.clear()
                 await self._start_workers()
                 await self._purge_if_due()
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(SLOW_JOB_S if self._workers else POLL_INTERVAL_S):
-                        await self._is_woken.wait()
+                await idle(SLOW_JOB_S if self._workers else POLL_INTERVAL_S, self._is_woken)
         finally:
             database.on_jobs_queued = lambda: None
             while running := [task for task in self._workers if task.cancel()]:
@@ -142,7 +141,7 @@ class JobRunner:
 
 
 def record_result(tx: Transaction, kind: JobKind, job: JobRow, result: JobResult, now_ms: int) -> None:
-    """Finish or reschedule a job that has run, unless it was restarted or deleted meanwhile."""
+    """Finish or reschedule a job that has run, unless it was revised or deleted meanwhile."""
     stored = tx.jobs.get(job.kind, job.key)
     if stored is None or (stored.job_id, stored.revision) != (job.job_id, job.revision):
         return
@@ -165,3 +164,5 @@ def record_result(tx: Transaction, kind: JobKind, job: JobRow, result: JobResult
 
 def _purge_expired(tx: Transaction, now_ms: int) -> None:
     tx.jobs.delete_before(now_ms - LOG_RETENTION_MS, status=JobStatus.DONE)
+    for kind, retention_ms in RETENTION_MS.items():
+        tx.jobs.delete_before(now_ms - retention_ms, kind=kind)

@@ -43,6 +43,7 @@ with lazy_imports():
     from coopnode.moderation import decisions as moderation_decisions
     from coopnode.moderation import reports as listing_reports
     from coopnode.node import operations as node_operations
+    from coopnode.node.notifications import delivery as notifications
     from coopnode.node.succession import operations as succession_operations
     from coopnode.sales.amendments import operations as amendment_operations
     from coopnode.sales.bank import operations as bank_operations
@@ -125,6 +126,7 @@ _OPERATION_MODULES = {
 _JOB_MODULES: dict[str, ModuleType] = {
     "price_change": product_states,
     "standing_order": standing_order_scheduler,
+    **dict.fromkeys(("alert", "email", "notification_email", "notification_webhook", "sign_in_email"), notifications),
 }
 """The modules that have `JOB_KINDS`, by the name of the kind."""
 

@@ -322,6 +322,7 @@ def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
 
 def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Transaction:
     """Return the table accessors for *connection*."""
+    jobs = JobTable(connection)
     return Transaction(
         connection,
         MetaTable(connection),
@@ -355,14 +356,14 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         TradeAccountTable(connection),
         LegalTextTable(connection),
         ApiTokenTable(connection),
-        JobTable(connection),
+        jobs,
         WebhookTable(connection),
         PaymentTaskTable(connection),
         BankTransactionTable(connection),
         TreasurySaleTable(connection),
         TreasuryTotalsTable(connection),
         StorefrontTable(connection),
-        NotificationTable(connection),
+        NotificationTable(connection, jobs),
         EmailSubscriptionTable(connection),
         ListingReportTable(connection),
         FeedSaleTable(connection),

@@ -246,8 +246,7 @@ CREATE TABLE buyer_sign_in_links (
     email TEXT NOT NULL,
     language TEXT NOT NULL,
     next_path TEXT NOT NULL,
-    created_at_ms INTEGER NOT NULL,
-    is_sent INTEGER NOT NULL
+    created_at_ms INTEGER NOT NULL
 ) STRICT;
 
 -- Buyers' sessions.
@@ -363,17 +362,6 @@ CREATE TABLE company_past_orders (
     summary BLOB NOT NULL,
     documents BLOB NOT NULL,
     PRIMARY KEY (account_id, thread)
-) STRICT;
-
--- Unsent emails to companies' users.
-CREATE TABLE company_emails (
-    id BLOB PRIMARY KEY,
-    address TEXT NOT NULL,
-    language TEXT NOT NULL,
-    subject TEXT NOT NULL,
-    text TEXT NOT NULL,
-    path TEXT NOT NULL,
-    created_at_ms INTEGER NOT NULL
 ) STRICT;
 
 -- Admin sessions.
@@ -1011,20 +999,15 @@ CREATE TABLE bank_allocations (
     PRIMARY KEY (transaction_id, number)
 ) STRICT, WITHOUT ROWID;
 
--- Order notifications and their delivery status per channel.
+-- Notifications that have not been seen on their page.
 CREATE TABLE notifications (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     thread BLOB NOT NULL,
     side TEXT NOT NULL,
     event_kind TEXT NOT NULL,
-    at_ms INTEGER NOT NULL,
-    seen INTEGER NOT NULL,
-    webhook_sent INTEGER NOT NULL,
-    email_sent INTEGER NOT NULL
+    at_ms INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX notifications_by_thread ON notifications (thread, side);
-CREATE INDEX notifications_pending_webhook ON notifications (at_ms) WHERE NOT webhook_sent;
-CREATE INDEX notifications_pending_email ON notifications (at_ms) WHERE NOT email_sent;
 
 -- Encrypted order links of guests.
 CREATE TABLE guest_links (
@@ -1250,13 +1233,16 @@ CREATE TABLE treasury_audits (
     PRIMARY KEY (month, currency, seller, buyer)
 ) STRICT, WITHOUT ROWID;
 
--- Requests for consent that were emailed to guests, for rate limiting.
-CREATE TABLE email_consent_requests (
+-- Emails to unconfirmed addresses, for their quotas. job_id is 0 until the email is sent.
+CREATE TABLE email_reservations (
+    id INTEGER PRIMARY KEY,
+    purpose TEXT NOT NULL,
     address_key TEXT NOT NULL,
-    subscription_id BLOB NOT NULL,
+    sender TEXT NOT NULL,
     at_ms INTEGER NOT NULL,
-    PRIMARY KEY (address_key, subscription_id)
-) STRICT, WITHOUT ROWID;
+    job_id INTEGER NOT NULL
+) STRICT;
+CREATE INDEX email_reservations_by_purpose ON email_reservations (purpose, at_ms);
 
 -- Whether a guest has agreed to email about a checkout or a goal room.
 CREATE TABLE email_subscriptions (

@@ -11,14 +11,16 @@ import hmac
 from dataclasses import dataclass, replace
 
 from coopnode.accounts.companies.users import CompanyAccess, find_access
-from coopnode.common.config import is_email_address
-from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
-from coopnode.sales.guests import email_consent
+from coopnode.sales.guests import email_quotas, emails
+from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow, SignInLinkRow
+from coopnode.storage.tables.jobs import JobRow
 
 LINK_TTL_MINUTES = 15
 LINK_TTL_MS = LINK_TTL_MINUTES * 60_000
@@ -26,7 +28,7 @@ MAX_VALID_LINKS = 2
 """Limit on a user's unused links. There is no daily limit, with which a stranger could lock the user out."""
 FRESH_MS = 15 * 60_000
 """How long after signing in a buyer may change passkeys or delete the account."""
-MAX_EMAIL_CHARS, MAX_NEXT_PATH_CHARS = 200, 8_000
+MAX_NEXT_PATH_CHARS = 8_000
 _LINK_ID_BYTES, _SESSION_TOKEN_BYTES = 16, 32
 _ID_BYTES = 6
 """IDs are random, so that they are not reused and differ from admin users' IDs in passkey user handles."""
@@ -54,19 +56,18 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
 
     An address without an account shares the limits and blocks of all other email to strangers.
     """
-    address, now_ms = email.strip().lower(), context.env.now_ms()
-    if len(address) > MAX_EMAIL_CHARS or not address.isprintable() or not is_email_address(address):
-        raise InvalidInputError("'{text}' is not a valid email address.", text=truncate_input(email))
+    address, now_ms = parse_email(email, is_required=True).lower(), context.env.now_ms()
     link_id = context.env.random_bytes(_LINK_ID_BYTES)
     if tx.buyer_users.find(address) is None:
-        is_allowed = email_consent.admit_first_email(tx, context, link_id, address)
+        is_allowed = email_quotas.try_reserve(tx, context, EmailPurpose.SIGN_IN, address)
     else:
         is_allowed = len(tx.buyer_users.list_links(address, now_ms - LINK_TTL_MS)) < MAX_VALID_LINKS
     # A refused request is stored too. Otherwise the site's hourly quota would reveal which limit applied.
     address, next_path = (
         (address, next_path if len(next_path) <= MAX_NEXT_PATH_CHARS else "") if is_allowed else ("", "")
     )
-    tx.buyer_users.add_link(SignInLinkRow(link_id, address, language, next_path, now_ms, is_sent=False))
+    tx.buyer_users.add_link(SignInLinkRow(link_id, address, language, next_path, now_ms))
+    tx.jobs.add(JobRow(emails.SIGN_IN_EMAIL_JOB, link_id.hex(), now_ms))
 
 
 def make_link_token(context: NodeContext, link_id: bytes) -> str:

@@ -9,8 +9,8 @@ from msgspec import Struct
 
 from coopnode.accounts.buyers import saved_details
 from coopnode.accounts.companies import users
-from coopnode.common.config import is_email_address
-from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import get_locale
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
@@ -70,11 +70,9 @@ def save_details(tx: Transaction, company: CompanyRow, details: CompanyDetails) 
     """Check and store a company's billing data. Raises InvalidInputError."""
     if not details.address.name:
         raise InvalidInputError("Enter the company's legal name.")
-    if details.email and not is_email_address(details.email):
-        raise InvalidInputError("'{text}' is not a valid email address.", text=truncate_input(details.email))
     address = saved_details.check_address(details.address)
     contact = {
-        "email": details.email,
+        "email": parse_email(details.email),
         "phone": details.phone,
         "vat_id": details.vat_id and tax_ids.parse_vat_id(details.vat_id),
         "peppol": details.peppol and tax_ids.parse_peppol_id(details.peppol),

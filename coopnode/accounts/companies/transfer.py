@@ -273,7 +273,7 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
         if user.email.strip().lower() == access.user.email:
             roles |= CompanyRole.ADMINISTRATOR
         entered = CompanyUserRow(account_id, user.email, roles, user.order_limit_minor, user.monthly_limit_minor)
-        users.save_user(tx, context, access, entered)
+        users.save_user(tx, context, access, entered, can_wait=True)
     for content in archive.standing_orders:
         standing_orders.import_standing_order(tx, context, user_id, msgspec.json.decode(content, type=StandingOrder))
     return company

@@ -5,11 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from coopnode.common import i18n
-from coopnode.common.config import is_email_address
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.sales.guests import email_consent
+from coopnode.sales.guests import email_quotas, emails
+from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.orders.company_emails import queue_email as queue_email  # re-exported
 from coopnode.sales.orders.company_users import remove_user as remove_user  # re-exported
 from coopnode.sales.orders.company_users import require_other_administrator
@@ -19,14 +20,13 @@ from coopnode.storage.tables.companies import CompanyRole, CompanyRow, CompanyUs
 
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)
-MAX_USERS, MAX_EMAIL_CHARS = 200, 200
+MAX_USERS = 200
 ROLE_LABELS = {
     CompanyRole.REQUESTER: Message("Requester"),
     CompanyRole.APPROVER: Message("Approver"),
     CompanyRole.ACCOUNTS_PAYABLE: Message("Accounts payable"),
     CompanyRole.ADMINISTRATOR: Message("Administrator"),
 }
-_REQUEST_ID_BYTES = 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,11 +83,14 @@ def list_active_users(tx: Transaction, account_id: int, roles: CompanyRole = ALL
     return [user for user in tx.companies.list_users(account_id) if user.user_id is not None and user.roles & roles]
 
 
-def save_user(tx: Transaction, context: NodeContext, access: CompanyAccess, entered: CompanyUserRow) -> None:
-    """Invite someone by email, or change the roles and limits of a user or invitation. Raises InvalidInputError."""
-    account_id, email = access.company.account_id, entered.email.strip().lower()
-    if len(email) > MAX_EMAIL_CHARS or not email.isprintable() or not is_email_address(email):
-        raise InvalidInputError("'{text}' is not a valid email address.", text=truncate_input(entered.email))
+def save_user(
+    tx: Transaction, context: NodeContext, access: CompanyAccess, entered: CompanyUserRow, *, can_wait: bool = False
+) -> None:
+    """Invite someone by email, or change the roles and limits of a user or invitation.
+
+    Raises InvalidInputError, and EmailQuotaError unless the invitation's email *can_wait* for its quota.
+    """
+    account_id, email = access.company.account_id, parse_email(entered.email, is_required=True).lower()
     if not entered.roles:
         raise InvalidInputError("Choose at least one role.")
     known = {user.email: user for user in tx.companies.list_users(account_id)}
@@ -102,19 +105,26 @@ def save_user(tx: Transaction, context: NodeContext, access: CompanyAccess, ente
         monthly_limit_minor=entered.monthly_limit_minor,
     )
     tx.companies.save_user(user)
-    if email not in known:
-        send_invitation(tx, context, access, user)
+    if email not in known and context.config.smtp_server:
+        _send_invitation(tx, context, access, user, can_wait=can_wait)
 
 
-def send_invitation(tx: Transaction, context: NodeContext, access: CompanyAccess, invitee: CompanyUserRow) -> None:
+def _send_invitation(
+    tx: Transaction, context: NodeContext, access: CompanyAccess, invitee: CompanyUserRow, *, can_wait: bool
+) -> None:
     """Email an invitation, within the limits on email to strangers. It has no secret: the invitee signs in."""
-    if email_consent.admit_first_email(tx, context, context.env.random_bytes(_REQUEST_ID_BYTES), invitee.email):
+    purpose, sender = EmailPurpose.INVITATION, email_quotas.hash_address(context, access.user.email)
+    if can_wait or email_quotas.reserve(tx, context, purpose, invitee.email, sender):
         # The company's name is left out, because anyone can register one and would have it sent to strangers.
         text = Message(
             "{email} has invited you to their company account. Sign in with this address to accept:",
             email=access.user.email,
         )
-        queue_email(tx, context, invitee, Message("Invitation to a company account"), text, COMPANY_PATH)
+        with i18n.use_locale(invitee.language):
+            texts = Message("Invitation to a company account").translate(), text.translate()
+        email = emails.QueuedEmail(invitee.email, invitee.language, *texts, COMPANY_PATH, purpose, sender)
+        if not can_wait or tx.jobs.count(kind=emails.EMAIL_JOB, destination=purpose) < MAX_USERS:
+            emails.queue_email(tx, context, email)
 
 
 def accept_invitation(tx: Transaction, user_id: int, account_id: int) -> None:

@@ -9,24 +9,26 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import socket
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from email.message import EmailMessage
 from email.policy import Policy
 from email.utils import formataddr, formatdate
-from typing import Protocol
 
 from yarl import URL
 
 from coopnode.common.config import NodeConfig
-from coopnode.common.i18n import _
+from coopnode.common.email_addresses import normalize_email
+from coopnode.common.errors import TranslatableError
+from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.schemas import Json, to_json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
-from coopnode.node.webhook_dispatcher import WebhookHost
+from coopnode.core.jobs import JobKind
 from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, PolicyResolver
-from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.sales.guests.email_quotas import EmailPurpose
+from coopnode.storage import Transaction
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
 
 with lazy_imports():
@@ -34,6 +36,8 @@ with lazy_imports():
 
     from coopnode.inventory.feeds import credentials
 
+ALERT_JOB = JobKind("alert", Message("Notification"))
+"""A reminder or warning that cannot be built. The scheduler keeps trying, so it needs no handler."""
 SMTP_TIMEOUT_S = 30.0
 SMTP_PORT, SMTPS_PORT = 587, 465
 PERMANENT_SMTP_CODES = range(500, 600)
@@ -47,6 +51,9 @@ class GuestRecipient:
     address: str
     unsubscribe_url: str
     """Empty for the sign-in link of an existing account."""
+    purpose: EmailPurpose | None
+    """The quotas that apply; None if the owner of the address has confirmed it."""
+    sender: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,42 +75,31 @@ class OutgoingNotification:
     """The email subject."""
     recipient: GuestRecipient | None = None
     """None for the operator."""
-    is_obsolete: bool = False
-    """Whether to discard it unsent, for example because the order was erased or consent is missing."""
     attachments: tuple[EmailAttachment, ...] = ()
+    error: Exception | None = None
+    """Why it could not be built. It is then reported instead of sent."""
 
 
-class NotificationDeliveryError(Exception):
+def isolate(key: str, notifications: Iterable[OutgoingNotification]) -> Iterator[OutgoingNotification]:
+    """Yield from a generator, turning an exception into a notification with that `error` and the ID *key*."""
+    try:
+        yield from notifications
+    except Exception as error:
+        yield OutgoingNotification(key, {}, "", error=error)
+
+
+class NotificationDeliveryError(TranslatableError):
     """A notification could not be delivered. If `is_permanent` is set, retrying will not help."""
 
-    def __init__(self, reason: str, *, is_permanent: bool = False) -> None:
+    def __init__(self, reason: Message, *, is_permanent: bool = False) -> None:
         super().__init__(reason)
         self.is_permanent = is_permanent
 
 
-class NotificationChannel(Protocol):
-    """A transport for notifications."""
-
-    kind: DeliveryChannel
-
-    async def send(self, notification: OutgoingNotification) -> None:
-        """Send a notification. Raises NotificationDeliveryError."""
-
-
-class WebhookChannel:
-    """Hands notifications to the queue of outbound webhooks, which does its own retries."""
-
-    kind = DeliveryChannel.WEBHOOK
-
-    def __init__(self, node: WebhookHost) -> None:
-        self._node = node
-
-    async def send(self, notification: OutgoingNotification) -> None:
-        """Queue a notification for the endpoints that subscribe to notifications."""
-        context = self._node.context
-        event_id = f"msg_{_hash_notification_id(context, notification)}"
-        event = WebhookEvent(event_id, NOTIFICATION_EVENT, context.env.now_ms(), data=to_json(notification.body))
-        await self._node.run_action(lambda tx: (None, PostCommit(has_webhooks=tx.webhooks.publish(event))))
+def publish_webhook(tx: Transaction, context: NodeContext, notification: OutgoingNotification) -> None:
+    """Queue a notification for the endpoints that subscribe to notifications."""
+    event_id, data = f"msg_{_hash_notification_id(context, notification)}", to_json(notification.body)
+    tx.webhooks.publish(WebhookEvent(event_id, NOTIFICATION_EVENT, context.env.now_ms(), data=data))
 
 
 def _hash_notification_id(context: NodeContext, notification: OutgoingNotification) -> str:
@@ -114,8 +110,6 @@ def _hash_notification_id(context: NodeContext, notification: OutgoingNotificati
 class EmailChannel:
     """Sends email through the operator's SMTP server."""
 
-    kind = DeliveryChannel.EMAIL
-
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._server = parse_smtp_server(context.config)
@@ -123,12 +117,14 @@ class EmailChannel:
     async def send(self, notification: OutgoingNotification) -> None:
         """Send a notification. Raises NotificationDeliveryError."""
         config, server = self._context.config, self._server
-        sock = None
+        if not config.smtp_server:
+            raise NotificationDeliveryError(Message("No mail server is set up."))
+        sock, message = None, self.build_email(notification)
         try:
             if config.hosting_url and not server.is_local:  # only the host can set a local server
                 sock = await _connect_to_public_address(server)
             await aiosmtplib.send(
-                self.build_email(notification),
+                message,
                 hostname=server.host,
                 port=None if sock else server.port,
                 sock=sock,
@@ -143,7 +139,9 @@ class EmailChannel:
             )
         except aiosmtplib.SMTPRecipientsRefused as error:
             codes = sorted({refused.code for refused in error.recipients})
-            reason = f"the mail server rejected the recipient: {', '.join(map(str, codes))}"
+            reason = Message(
+                "The mail server rejected the recipient (SMTP code {code}).", code=", ".join(map(str, codes))
+            )
             raise NotificationDeliveryError(
                 reason, is_permanent=all(code in PERMANENT_SMTP_CODES for code in codes)
             ) from None
@@ -151,16 +149,25 @@ class EmailChannel:
             raise NotificationDeliveryError(_describe_smtp_error(error)) from None
 
     def build_email(self, notification: OutgoingNotification) -> EmailMessage:
-        """Build the email for a notification."""
+        """Build the email for a notification. Raises NotificationDeliveryError."""
         context = self._context
         text: str = notification.body["text"]
+        sender = normalize_email(context.config.email, prefer_ascii=True)
+        to = (
+            sender
+            if notification.recipient is None
+            else normalize_email(notification.recipient.address, prefer_ascii=True)
+        )
+        if not sender or not to:
+            reason = Message("The sender's or the recipient's email address is invalid.")
+            raise NotificationDeliveryError(reason, is_permanent=bool(sender))
         message = EmailMessage()
-        message["From"] = formataddr((" ".join(context.config.name.split()), context.config.email))
-        message["To"] = context.config.email if notification.recipient is None else notification.recipient.address
-        message["Subject"] = " ".join(notification.subject.split())
+        message["From"] = formataddr((_to_header_text(context.config.name), sender))
+        message["To"] = to
+        message["Subject"] = _to_header_text(notification.subject)
         message["Date"] = formatdate(context.env.now_ms() / 1_000)
         digest = _hash_notification_id(context, notification)
-        message["Message-ID"] = f"<{digest}@{context.config.email.rpartition('@')[2]}>"
+        message["Message-ID"] = f"<{digest}@{sender.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
         message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
         for attachment in notification.attachments:
@@ -171,6 +178,11 @@ class EmailChannel:
             message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(notification.recipient.unsubscribe_url)}>")
             message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
         return message
+
+
+def _to_header_text(text: str) -> str:
+    """Return one line without encoded words, which `email` would decode, possibly to line breaks."""
+    return " ".join(text.split()).replace("=?", "= ?")
 
 
 class _UnsubscribeHeader(str):
@@ -215,23 +227,16 @@ def parse_smtp_server(config: NodeConfig) -> SmtpServer:
     return SmtpServer(host, int(port)) if host and port.isdigit() else SmtpServer(config.smtp_server, SMTP_PORT)
 
 
-def get_configured_channels(node: WebhookHost) -> list[NotificationChannel]:
-    """Return the webhook channel, whose endpoints can be added at any time, and email if it is configured."""
-    context = node.context
-    channels: list[NotificationChannel] = [WebhookChannel(node)]
-    if context.config.smtp_server and context.config.email:
-        channels.append(EmailChannel(context))
-    return channels
-
-
-def _describe_smtp_error(error: Exception) -> str:
+def _describe_smtp_error(error: Exception) -> Message:
     """Say what to check. The server's reply is left out because it can contain a buyer's address."""
     if isinstance(error, aiosmtplib.SMTPAuthenticationError):
-        return _("The mail server rejected the login. Check the username and password.")
+        return Message("The mail server rejected the login. Check the username and password.")
     if isinstance(error, aiosmtplib.SMTPResponseException):
-        return _("The mail server did not accept the email (SMTP code {code}).", code=str(error.code))
+        return Message("The mail server did not accept the email (SMTP code {code}).", code=str(error.code))
     if isinstance(error, AddressNotAllowedError):
-        return _("A hosted shop must use a mail server on the internet.")
+        return Message("A hosted shop must use a mail server on the internet.")
     if isinstance(error, OSError):
-        return _("Could not connect to the mail server. Check its name and port.")
-    return _("The mail server did not accept the email. Check that it supports encryption and login on this port.")
+        return Message("Could not connect to the mail server. Check its name and port.")
+    return Message(
+        "The mail server did not accept the email. Check that it supports encryption and login on this port."
+    )

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from coopnode.common.config import is_email_address
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.node.notifications.channels import GuestRecipient, OutgoingNotification
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT, EmailLinkPurpose
+from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 
@@ -23,6 +23,7 @@ def address_to_guest(
     url: str,
     *,
     is_confirmation: bool = False,
+    sender: str = "",
 ) -> OutgoingNotification | None:
     """Return the email for a guest in the current locale, or None if their consent does not cover it.
 
@@ -31,7 +32,7 @@ def address_to_guest(
     """
     is_request = notification.body["event"] == CONSENT_REQUEST_EVENT
     required = EmailConsent.PENDING if is_request else EmailConsent.CONFIRMED
-    if tx.email_subscriptions.get_consent(subscription_id) is not required or not is_email_address(address):
+    if tx.email_subscriptions.get_consent(subscription_id) is not required or not address:
         return None
     subscription = email_consent.identify_subscription(context, subscription_id, address)
     unsubscribe_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
@@ -50,24 +51,31 @@ def address_to_guest(
             _("If you did not expect this, ignore this email. You can also block your address on this site:"),
         ]
     body = {"text": "\n\n".join(paragraphs) + f" {unsubscribe_url}", "event": notification.body["event"]}
-    return replace(notification, body=body, subject=subject, recipient=GuestRecipient(address, unsubscribe_url))
+    purpose = EmailPurpose.ORDER if is_confirmation else EmailPurpose.UPDATES
+    recipient = GuestRecipient(address, unsubscribe_url, purpose if is_request else None, sender)
+    return replace(notification, body=body, subject=subject, recipient=recipient)
 
 
-def address_receipt(
-    context: NodeContext, notification: OutgoingNotification, address: str, url: str
+def address_unconfirmed(
+    context: NodeContext,
+    notification: OutgoingNotification,
+    address: str,
+    url: str,
+    purpose: EmailPurpose | None,
+    sender: str = "",
 ) -> OutgoingNotification:
-    """Return a single email that needs no consent, with a link to block the address. The caller applies the limits."""
+    """Return a single email that needs no consent, with a link to block the address. See `GuestRecipient`."""
     subscription = email_consent.identify_subscription(context, b"", address)
     block_url = url + email_consent.make_link_path(context, EmailLinkPurpose.UNSUBSCRIBE, subscription)
     notice = _("If you did not expect this, ignore this email. You can also block your address on this site:")
     body = notification.body | {"text": f"{notification.body['text']}\n\n{notice} {block_url}"}
-    return replace(notification, body=body, recipient=GuestRecipient(address, block_url))
+    return replace(notification, body=body, recipient=GuestRecipient(address, block_url, purpose, sender))
 
 
-def address_sign_in_link(
+def address_to_user(
     tx: Transaction, context: NodeContext, notification: OutgoingNotification, address: str, url: str
 ) -> OutgoingNotification:
-    """Return the email with a sign-in link. Someone without an account can block their address from it."""
+    """Return an email about an account. Someone without an account can block their address from it."""
     if tx.buyer_users.find(address) is None:
-        return address_receipt(context, notification, address, url)
-    return replace(notification, recipient=GuestRecipient(address, ""))
+        return address_unconfirmed(context, notification, address, url, EmailPurpose.SIGN_IN)
+    return replace(notification, recipient=GuestRecipient(address, "", None))

@@ -12,7 +12,7 @@ from coopnode.core.context import NodeContext
 from coopnode.moderation import decisions, reports
 from coopnode.moderation.rpc_schemas import GetModerationLog, HidingView, HoldView
 from coopnode.node.notifications import guest_email
-from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.node.notifications.channels import OutgoingNotification, isolate
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
 
@@ -63,18 +63,27 @@ def _iter_statements(tx: Transaction, context: NodeContext, url: str) -> Iterato
     log, own_id = decisions.get_moderation_log(tx, context, GetModerationLog()), context.member_id.hex()
     for hold in log.holds:
         if hold.member == own_id:
-            notification_id = f"{hold.proposal}.{'confirmed' if hold.is_confirmed else 'interim'}"
-            yield _build(context, notification_id, "hold", _describe_hold(hold), f"{url}/votes/{hold.proposal}")
+            yield from isolate(hold.proposal, _iter_hold_statement(context, hold, url))
     hidden = sorted((view for view in log.hidden if view.member == own_id), key=lambda view: view.site)
     for site, group in groupby(hidden, lambda view: view.site):
-        views = list(group)
-        # Ended decisions count toward the ID, so that ending one does not repeat the notification of the others.
-        digest = sha256(repr([(view.sku, view.at_ms, view.reason) for view in views]).encode()).hexdigest()[:16]
-        if reasons := [_quote_reason(view) for view in views if view.ended_ms is None][:MAX_REASONS]:
-            subject = _("{name} has hidden listings of yours on their site.", name=views[0].site_name)
-            advice = _("Other sites are not affected. If you disagree, contact them or bring a proposal to the co-op.")
-            details = "\n\n".join([*reasons, advice, f"{url}/admin/moderation"])
-            yield _build(context, f"{site}.{digest}", "hidden", subject, details)
+        yield from isolate(site, _iter_site_statement(context, site, list(group), url))
+
+
+def _iter_hold_statement(context: NodeContext, hold: HoldView, url: str) -> Iterator[OutgoingNotification]:
+    notification_id = f"{hold.proposal}.{'confirmed' if hold.is_confirmed else 'interim'}"
+    yield _build(context, notification_id, "hold", _describe_hold(hold), f"{url}/votes/{hold.proposal}")
+
+
+def _iter_site_statement(
+    context: NodeContext, site: str, views: list[HidingView], url: str
+) -> Iterator[OutgoingNotification]:
+    # Ended decisions count toward the ID, so that ending one does not repeat the notification of the others.
+    digest = sha256(repr([(view.sku, view.at_ms, view.reason) for view in views]).encode()).hexdigest()[:16]
+    if reasons := [_quote_reason(view) for view in views if view.ended_ms is None][:MAX_REASONS]:
+        subject = _("{name} has hidden listings of yours on their site.", name=views[0].site_name)
+        advice = _("Other sites are not affected. If you disagree, contact them or bring a proposal to the co-op.")
+        details = "\n\n".join([*reasons, advice, f"{url}/admin/moderation"])
+        yield _build(context, f"{site}.{digest}", "hidden", subject, details)
 
 
 def _describe_hold(hold: HoldView) -> str:

@@ -22,7 +22,6 @@ from coopnode.node.notifications import (
 )
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.customers.notifications import CUSTOMER_SCOPE, SELLER_SCOPE
@@ -35,60 +34,40 @@ from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.storefronts import licenses
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
+from coopnode.storage.tables.notifications import NotificationRow
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
-MAX_NOTIFICATION_AGE_MS = 7 * DAY_MS
-"""Undelivered notifications older than this are dropped."""
 _FIRST_EMAIL_EVENTS = (CONSENT_REQUEST_EVENT, order_notifications.CHECKOUT_EVENT)
 _OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
 
 
-def get_due_notifications(
-    tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
-) -> list[OutgoingNotification]:
-    """Return the notifications about orders, goal rooms, reports and licenses not yet sent on this channel."""
-    if context.membership is None:
-        return []
-    catalog = CatalogReader(tx, context)
-    notifications = []
-    for notice in tx.notifications.list_undelivered(channel, context.env.now_ms() - MAX_NOTIFICATION_AGE_MS):
-        if goal_rooms.is_room_or_rfq_notice(notice):
-            notification = goal_rooms.build_notification(tx, context, notice, url)
-        elif notice.side in moderation.REPORT_SCOPES:
-            notification = moderation.build_report_notification(tx, context, notice, url)
-        elif notice.event_kind.startswith(RECEIPT_EVENT_PREFIX):
-            notification = withdrawals.build_receipt(tx, context, notice, url)
-        elif notice.event_kind == LINK_EVENT:
-            notification = withdrawals.build_link_email(tx, context, notice, url)
-        elif notice.side in (SELLER_SCOPE, CUSTOMER_SCOPE):
-            notification = trade_accounts.build_notification(tx, context, notice, url)
-        elif notice.side == STANDING_ORDER_SIDE:
-            notification = standing_orders.build_notification(tx, context, notice, url)
-        elif notice.side == email_limits.NOTIFICATION_SCOPE:
-            notification = _build_limit_notification(notice, url)
-        elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:
-            notification = _build_license_notification(context, notice, url)
-        else:
-            order_row = tx.orders.get(notice.thread_id, notice.side)
-            if order_row is None:
-                notification = None
-            elif notice.side != GUEST_SIDE:
-                notification = _build_order_notification(context, notice, order_row, catalog, url)
-            elif _is_waiting_for_sellers(tx, context, notice, order_row):
-                continue
-            else:
-                notification = _build_guest_email(tx, context, notice, order_row, catalog, url)
-        # If left in the queue, obsolete notifications would fill every batch and hold up newer ones.
-        notifications.append(
-            notification or OutgoingNotification(str(notice.notification_id), {}, "", is_obsolete=True)
-        )
-    return notifications
-
-
-def mark_sent(tx: Transaction, _: NodeContext, notification_id: str, channel: DeliveryChannel) -> None:
-    """Record that a notification was delivered."""
-    tx.notifications.mark_delivered(int(notification_id.partition(".")[0]), channel)
+def build_notification(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build a notification about an order, goal room, report or license. Returns None if it no longer applies."""
+    if goal_rooms.is_room_or_rfq_notice(notice):
+        notification = goal_rooms.build_notification(tx, context, notice, url)
+    elif notice.side in moderation.REPORT_SCOPES:
+        notification = moderation.build_report_notification(tx, context, notice, url)
+    elif notice.event_kind.startswith(RECEIPT_EVENT_PREFIX):
+        notification = withdrawals.build_receipt(tx, context, notice, url)
+    elif notice.event_kind == LINK_EVENT:
+        notification = withdrawals.build_link_email(tx, context, notice, url)
+    elif notice.side in (SELLER_SCOPE, CUSTOMER_SCOPE):
+        notification = trade_accounts.build_notification(tx, context, notice, url)
+    elif notice.side == STANDING_ORDER_SIDE:
+        notification = standing_orders.build_notification(tx, context, notice, url)
+    elif notice.side == email_limits.NOTIFICATION_SCOPE:
+        notification = _build_limit_notification(notice, url)
+    elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:
+        notification = _build_license_notification(context, notice, url)
+    elif (order_row := tx.orders.get(notice.thread_id, notice.side)) is None:
+        notification = None
+    elif notice.side == GUEST_SIDE:
+        notification = _build_guest_email(tx, context, notice, order_row, CatalogReader(tx, context), url)
+    else:
+        notification = _build_order_notification(context, notice, order_row, CatalogReader(tx, context), url)
+    return notification
 
 
 def _build_order_notification(
@@ -113,13 +92,12 @@ def _build_order_notification(
     return OutgoingNotification(_get_notification_id(notice), body, summary)
 
 
-def _is_waiting_for_sellers(
-    tx: Transaction, context: NodeContext, notice: NotificationRow, order_row: OrderRow
-) -> bool:
+def is_waiting_for_sellers(tx: Transaction, context: NodeContext, notice: NotificationRow) -> bool:
     """Return whether a checkout's first email should wait for an answer that is about to arrive."""
     return (
         notice.event_kind in _FIRST_EMAIL_EVENTS
         and context.env.now_ms() < notice.at_ms + order_notifications.FIRST_EMAIL_WAIT_MS
+        and (order_row := tx.orders.get(notice.thread_id, notice.side)) is not None
         and any(row.status in _OPEN_STATUSES for row in tx.orders.list_by_cart(order_row.cart_id or b""))
     )
 
@@ -153,7 +131,7 @@ def _build_guest_email(
             _get_notification_id(notice), body, content.subject, attachments=content.attachments
         )
         return guest_email.address_to_guest(
-            tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation
+            tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation, sender=notice.sender
         )
 
 

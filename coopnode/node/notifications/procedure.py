@@ -19,20 +19,28 @@ PROXY_NOTICE_MS = 30 * DAY_MS
 """How long after a poll has ended the giver of a proxy is still notified."""
 
 
-def iter_notices(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, str, str, str]]:
+def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[bytes, str, str, str]]:
     """Yield (poll ID, kind, a key that is unique within the poll, text) for each notice that applies now."""
-    state, member_id, now_ms = context.require_membership().roster, context.member_id, context.env.now_ms()
-    for poll in state.polls.values():
-        title, amendment = poll.proposal.fields["title"], poll.revisions.amendment
-        if now_ms >= poll.closes_at_ms:
-            continue
-        if amendment is not None and amendment.member_id != member_id:
-            opens = format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone"))
-            text = _("“{title}” has been amended. Voting on the new wording opens on {time}.", title=title, time=opens)
-            yield poll.poll_id, "proposal_amended", amendment.statement_id.hex(), text
-        if member_id in poll.effect.get("candidates", ()) and poll.revisions.get_status(member_id) == NOMINATED:
-            text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
-            yield poll.poll_id, "nominated", "nominated", text
+    poll, member_id, now_ms = (
+        context.require_membership().roster.polls.get(poll_id),
+        context.member_id,
+        context.env.now_ms(),
+    )
+    if poll is None or now_ms >= poll.closes_at_ms:
+        return
+    title, amendment = poll.proposal.fields["title"], poll.revisions.amendment
+    if amendment is not None and amendment.member_id != member_id:
+        opens = format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone"))
+        text = _("“{title}” has been amended. Voting on the new wording opens on {time}.", title=title, time=opens)
+        yield poll.poll_id, "proposal_amended", amendment.statement_id.hex(), text
+    if member_id in poll.effect.get("candidates", ()) and poll.revisions.get_status(member_id) == NOMINATED:
+        text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
+        yield poll.poll_id, "nominated", "nominated", text
+
+
+def iter_proxy_notices(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, str, str, str]]:
+    """Yield the same for each recent vote that this member's proxy cast."""
+    state, member_id = context.require_membership().roster, context.member_id
     if member_id not in state.proxies:
         return
     for poll_id, (_block, count) in GovernanceView(tx, context).chain.last_tallies.items():

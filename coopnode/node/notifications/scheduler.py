@@ -1,53 +1,60 @@
-"""Notification scheduler: vote reminders and certificate warnings for the operator, and order updates for all.
+"""Finds the notifications that follow from the node's state, such as vote reminders and warnings, and queues them.
 
-Sending runs in the background and never blocks the node. Delivery is at least once: a notification is marked as sent
-after it is accepted, so a crash can repeat it with the same `id`.
+A notification is marked as sent in the transaction that queues its job. One that cannot be built shows as a failed job
+until it can be, or no longer applies.
 """
 
 from __future__ import annotations
 
 import asyncio
-import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
+from typing import TYPE_CHECKING
 
 from coopnode.common import i18n
 from coopnode.common.https_config import HTTPS_AUTO
-from coopnode.common.i18n import _, format_datetime
+from coopnode.common.i18n import Message, _, format_datetime
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import MAX_SET_ASIDE_PER_ORIGIN, set_aside
+from coopnode.core.supervision import contain_errors, idle
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
 from coopnode.node.notifications import backups, certificate, security
 from coopnode.node.notifications.channels import (
-    NotificationChannel,
+    ALERT_JOB,
+    EmailChannel,
     NotificationDeliveryError,
     OutgoingNotification,
-    get_configured_channels,
+    isolate,
+    publish_webhook,
 )
 from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
+from coopnode.storage.tables.jobs import JobStatus
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
 with lazy_imports():
     from coopnode.governance import views
-    from coopnode.node.notifications import companies, moderation, orders, procedure, reconvene, sign_in_links
+    from coopnode.node.notifications import moderation, procedure, reconvene
+    from coopnode.sales.guests import emails
 
-log = logging.getLogger(__name__)
+if TYPE_CHECKING:
+    from coopnode.governance.schemas import ProposalSchema
+
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
-VOTES_POLL_INTERVAL_S, ORDERS_POLL_INTERVAL_S, CERTIFICATE_POLL_INTERVAL_S = 60.0, 5.0, 5.0
-SIGN_IN_POLL_INTERVAL_S = 2.0
-FIRST_RETRY_MS, MAX_RETRY_MS = 60_000, 3_600_000
+VOTES_POLL_INTERVAL_S, SECURITY_POLL_INTERVAL_S, CERTIFICATE_POLL_INTERVAL_S = 60.0, 5.0, 5.0
 
 
 @dataclass(frozen=True, slots=True)
 class NotificationSource:
     """A source of notifications, with its polling interval."""
 
+    name: str
     get_due: Callable[[Transaction, NodeContext, str, DeliveryChannel], list[OutgoingNotification]]
     mark_sent: Callable[[Transaction, NodeContext, str, DeliveryChannel], None]
     poll_interval_s: float
@@ -57,68 +64,75 @@ def get_due_reminders(
     tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> list[OutgoingNotification]:
     """Return the unsent governance alerts, and the unsent reminders of polls that the member has not voted in."""
-    membership = context.membership
-    if membership is None:
+    if context.membership is None:
         return []
+    parts = {
+        "reconvene": reconvene.build_notices(tx, context, url),
+        **{
+            f"{poll_id.hex()}.procedure": _iter_procedure(context, procedure.iter_poll_notices(context, poll_id), url)
+            for poll_id in context.membership.roster.polls
+        },
+        "proxy": _iter_procedure(context, procedure.iter_proxy_notices(tx, context), url),
+        "warnings": _iter_warnings(tx, context),
+        "alerts": _iter_alerts(tx, context, url),
+        "reminders": _iter_reminders(tx, context, url),
+    }
     sent = _get_sent_ids(tx, channel)
-    notifications = [alert for alert in _build_alerts(tx, context, url) if alert.notification_id not in sent]
+    return [due for key, part in parts.items() for due in isolate(key, part) if due.notification_id not in sent]
+
+
+def _iter_reminders(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
     for poll in views.GovernanceView(tx, context).list_awaiting_ballot():
-        assert poll.opens_ms is not None, "the poll is open"
-        assert poll.closes_ms is not None
-        soon_ms = poll.closes_ms - DAY_MS
-        kind, notification_id = "poll_opened", f"{poll.id}.opened"
-        if soon_ms > poll.opens_ms and context.env.now_ms() >= soon_ms:
-            # The ID includes the closing time, so an extended poll gets another reminder.
-            kind, notification_id = "poll_closing", f"{poll.id}.{poll.closes_ms}"
-        if notification_id in sent:
-            continue
-        subject = _(
-            "{coop}: voting on “{title}” is open until {deadline}.",
-            coop=membership.roster.name,
-            title=poll.title,
-            deadline=format_datetime(poll.closes_ms),
-        )
-        body = {
-            "id": notification_id,
-            "kind": kind,
-            "text": f"{subject} {url}/votes/{poll.id}",
-            "coop": membership.roster.name,
-            "coop_id": membership.coop_id.hex(),
-            "member": context.member_id.hex(),
-            "proposal": poll.id,
-            "title": poll.title,
-            "effect": poll.effect.text,
-            "opens_ms": poll.opens_ms,
-            "closes_ms": poll.closes_ms,
-        }
-        notifications.append(OutgoingNotification(notification_id, body, subject))
-    return notifications
+        yield from isolate(poll.id, _iter_reminder(context, poll, url))
 
 
-def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
-    """Yield alerts about calls to reconvene, the end of the tellers' term, names and this member's key."""
-    yield from reconvene.build_notices(tx, context, url)
-    membership = context.require_membership()
-    state = membership.roster
-    common = {"coop": state.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
-    for poll_id, kind, key, text in procedure.iter_notices(tx, context):
-        notification_id, subject, proposal = f"{poll_id.hex()}.{key}", f"{state.name}: {text}", poll_id.hex()
-        body = {"id": notification_id, "kind": kind, "text": f"{subject} {url}/votes/{proposal}", **common}
-        yield OutgoingNotification(notification_id, {**body, "proposal": proposal}, subject)
+def _iter_reminder(context: NodeContext, poll: ProposalSchema, url: str) -> Iterator[OutgoingNotification]:
+    assert poll.opens_ms is not None, "the poll is open"
+    assert poll.closes_ms is not None
+    soon_ms = poll.closes_ms - DAY_MS
+    kind, notification_id = "poll_opened", f"{poll.id}.opened"
+    if soon_ms > poll.opens_ms and context.env.now_ms() >= soon_ms:
+        # The ID includes the closing time, so an extended poll gets another reminder.
+        kind, notification_id = "poll_closing", f"{poll.id}.{poll.closes_ms}"
+    text = _(
+        "voting on “{title}” is open until {deadline}.", title=poll.title, deadline=format_datetime(poll.closes_ms)
+    )
+    reminder = _build_alert(context, notification_id, kind, text, url, poll.id)
+    reminder.body.update(title=poll.title, effect=poll.effect.text, opens_ms=poll.opens_ms, closes_ms=poll.closes_ms)
+    yield reminder
+
+
+def _iter_procedure(
+    context: NodeContext, notices: Iterable[tuple[bytes, str, str, str]], url: str
+) -> Iterator[OutgoingNotification]:
+    for poll_id, kind, key, text in notices:
+        yield _build_alert(context, f"{poll_id.hex()}.{key}", kind, text, url, poll_id.hex())
+
+
+def _iter_warnings(tx: Transaction, context: NodeContext) -> Iterator[OutgoingNotification]:
+    state = context.require_membership().roster
     if warning := get_term_end_warning(state, context.env.now_ms()):
-        notification_id, subject = f"{state.elected_until_ms}.tellers", f"{state.name}: {warning}"
-        body = {"id": notification_id, "kind": "term_ending", "text": subject, **common}
-        yield OutgoingNotification(notification_id, body, subject)
+        yield _build_alert(context, f"{state.elected_until_ms}.tellers", "term_ending", warning)
     for key, warning in get_name_warnings(tx, context).items():
-        notification_id, subject = f"{key}.name", f"{state.name}: {warning}"
-        body = {"id": notification_id, "kind": "name_conflict", "text": subject, **common}
-        yield OutgoingNotification(notification_id, body, subject)
+        yield _build_alert(context, f"{key}.name", "name_conflict", warning)
+
+
+def _iter_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
     for alert in get_alerts(tx, context):
         if alert.proposal is not None:
-            notification_id, subject = f"{alert.proposal}.alert", f"{state.name}: {alert.text}"
-            text = f"{subject} {url}/votes/{alert.proposal}"
-            body = {"id": notification_id, "kind": "alert", "text": text, **common, "proposal": alert.proposal}
-            yield OutgoingNotification(notification_id, body, subject)
+            yield _build_alert(context, f"{alert.proposal}.alert", "alert", alert.text, url, alert.proposal)
+
+
+def _build_alert(
+    context: NodeContext, notification_id: str, kind: str, text: str | Message, url: str = "", proposal: str = ""
+) -> OutgoingNotification:
+    membership = context.require_membership()
+    subject = f"{membership.roster.name}: {text}"
+    body = {"id": notification_id, "kind": kind, "text": subject, "coop": membership.roster.name}
+    body |= {"coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
+    if proposal:
+        body |= {"text": f"{subject} {url}/votes/{proposal}", "proposal": proposal}
+    return OutgoingNotification(notification_id, body, subject)
 
 
 def mark_reminder_sent(
@@ -148,109 +162,102 @@ def _get_sent_ids(tx: Transaction, channel: DeliveryChannel) -> set[str]:
     return set((tx.meta.get(SENT_META_KEYS[channel]) or b"").decode().split())
 
 
-VOTE_SOURCE = NotificationSource(get_due_reminders, mark_reminder_sent, VOTES_POLL_INTERVAL_S)
-SECURITY_SOURCE = NotificationSource(security.get_due_notices, security.mark_notice_sent, ORDERS_POLL_INTERVAL_S)
+VOTE_SOURCE = NotificationSource("votes", get_due_reminders, mark_reminder_sent, VOTES_POLL_INTERVAL_S)
+SECURITY_SOURCE = NotificationSource(
+    "security", security.get_due_notices, security.mark_notice_sent, SECURITY_POLL_INTERVAL_S
+)
 # The lambdas defer the imports until the node has a way to send notifications.
 MODERATION_SOURCE = NotificationSource(
+    "moderation",
     lambda *args: moderation.get_due_statements(*args),
     lambda *args: moderation.mark_statement_sent(*args),
     VOTES_POLL_INTERVAL_S,
 )
-ORDER_SOURCE = NotificationSource(
-    lambda *args: orders.get_due_notifications(*args), lambda *args: orders.mark_sent(*args), ORDERS_POLL_INTERVAL_S
-)
-COMPANY_SOURCE = NotificationSource(
-    lambda *args: companies.get_due_emails(*args), lambda *args: companies.mark_sent(*args), ORDERS_POLL_INTERVAL_S
-)
-SIGN_IN_SOURCE = NotificationSource(
-    lambda *args: sign_in_links.get_due_emails(*args),
-    lambda *args: sign_in_links.mark_sent(*args),
-    SIGN_IN_POLL_INTERVAL_S,
-)
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
-    """Send due notifications on all configured channels until canceled."""
-    sources = [VOTE_SOURCE, MODERATION_SOURCE, ORDER_SOURCE, SECURITY_SOURCE]
-    if node.context.config.smtp_server:
-        sources += [SIGN_IN_SOURCE, COMPANY_SOURCE]
+    """Queue due notifications on all configured channels until canceled."""
+    sources = [VOTE_SOURCE, MODERATION_SOURCE, SECURITY_SOURCE]
     if node.context.config.backup_passphrase:
         get_due = partial(backups.get_due_warnings, node.backups)
-        sources.append(NotificationSource(get_due, backups.mark_warning_sent, VOTES_POLL_INTERVAL_S))
+        sources.append(NotificationSource("backups", get_due, backups.mark_warning_sent, VOTES_POLL_INTERVAL_S))
     if node.context.config.https == HTTPS_AUTO:
         get_due = partial(certificate.get_due_warnings, node.certificates)
-        sources.append(NotificationSource(get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S))
-    # Separate tasks, so a slow server does not delay other channels.
-    async with asyncio.TaskGroup() as group:
-        for channel in get_configured_channels(node):
-            for source in sources:
-                interval_s = source.poll_interval_s if poll_interval_s is None else poll_interval_s
-                group.create_task(_run_channel(node, channel, source, interval_s))
-
-
-async def _run_channel(
-    node: NodeRuntime, channel: NotificationChannel, source: NotificationSource, poll_interval_s: float
-) -> None:
-    retries: dict[str, tuple[int, int]] = {}
-    while not _is_cancelling():
-        try:
-            await _send_due(node, channel, source, retries)
-        except StorageUnavailableError as error:  # the node reports this itself, and the next pass tries again
-            log.debug("Notifications are waiting: %s", error)
-        except Exception:  # notification failures must not stop the node
-            log.exception("Failed to process notifications")
-        await asyncio.sleep(0 if _is_cancelling() else poll_interval_s)
-
-
-def _is_cancelling() -> bool:
-    """Return whether this task was canceled. Before Python 3.12, aiosmtplib can swallow a cancellation."""
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
-
-
-def _has_webhook_subscribers(tx: Transaction) -> bool:
-    return bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT))
-
-
-async def _send_due(
-    node: NodeRuntime, channel: NotificationChannel, source: NotificationSource, retries: dict[str, tuple[int, int]]
-) -> None:
-    """Send due notifications. `retries` maps the ID of each failed one to its next attempt time and backoff."""
-    context = node.context
-    if channel.kind is DeliveryChannel.WEBHOOK and not await node.read(_has_webhook_subscribers):
-        return
-    with i18n.use_locale(context.config.language):
-        notifications = await node.read(
-            source.get_due, context, context.config.public_url.rstrip("/") or node.url, channel.kind
+        sources.append(
+            NotificationSource("certificate", get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S)
         )
-    for notification in notifications:
-        now_ms = context.env.monotonic_ms()
-        next_ms, wait_ms = retries.get(notification.notification_id, (now_ms, FIRST_RETRY_MS))
-        if now_ms < next_ms or _is_cancelling():
-            continue
+    channels = [DeliveryChannel.WEBHOOK]  # endpoints can be added at any time
+    if node.context.config.smtp_server:
+        channels.append(DeliveryChannel.EMAIL)
+        with contain_errors():
+            await node.write(_retry_emails)
+    clock, due_s = asyncio.get_running_loop().time, dict.fromkeys(sources, 0.0)
+    while True:
+        for source in [source for source in sources if due_s[source] <= clock()]:
+            due_s[source] = clock() + (poll_interval_s or source.poll_interval_s)
+            for channel in channels:
+                with contain_errors():
+                    await _queue_due(node, channel, source)
+        await idle(min(due_s.values()) - clock())
+
+
+def _retry_emails(tx: Transaction) -> None:
+    """End the backoff of waiting emails. The scheduler starts again when the mail settings change."""
+    for kind in (emails.EMAIL_JOB, emails.SIGN_IN_EMAIL_JOB, DeliveryChannel.EMAIL):
+        tx.jobs.restart(kind=kind, status=JobStatus.PENDING)
+
+
+async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: NotificationSource) -> None:
+    context, origin = node.context, f"{source.name} ({channel.name.lower()})"
+    url = context.config.public_url.rstrip("/") or node.url
+
+    def iter_due(tx: Transaction) -> Iterator[OutgoingNotification]:
+        if channel is DeliveryChannel.EMAIL or tx.webhooks.list_subscribers(NOTIFICATION_EVENT):
+            yield from source.get_due(tx, context, url, channel)
+
+    def load(tx: Transaction) -> tuple[list[OutgoingNotification], set[str]]:
+        failed = tx.jobs.list_latest(MAX_SET_ASIDE_PER_ORIGIN, kind=ALERT_JOB.name, origin=origin)
+        with i18n.use_locale(context.config.language):
+            return list(isolate("all", iter_due(tx))), {job.key for job in failed}
+
+    def queue(tx: Transaction, due: OutgoingNotification) -> None:
+        if channel is DeliveryChannel.WEBHOOK:
+            publish_webhook(tx, context, due)
+        else:
+            email = emails.QueuedEmail(None, context.config.language, due.subject, due.body["text"])
+            emails.queue_email(tx, context, email, key=due.notification_id)
+        source.mark_sent(tx, context, due.notification_id, channel)
+
+    def report(tx: Transaction) -> None:
+        for key in reported - errors.keys():
+            tx.jobs.delete(kind=ALERT_JOB.name, key=key)
+        for key, error in errors.items():
+            set_aside(tx, ALERT_JOB, key, error, context.env.now_ms(), origin=origin)
+
+    notifications, reported = await node.read(load)
+    errors: dict[str, Exception] = {}
+    for due in notifications:
         try:
-            if not notification.is_obsolete:
-                await channel.send(notification)
-        except NotificationDeliveryError as error:
-            log.warning("Could not send notification: %s", error)
-            if not error.is_permanent:
-                retries[notification.notification_id] = now_ms + wait_ms, min(2 * wait_ms, MAX_RETRY_MS)
-                continue
-        retries.pop(notification.notification_id, None)
-        await node.write(source.mark_sent, context, notification.notification_id, channel.kind)
+            if due.error is not None:
+                raise due.error
+            await node.write(queue, due)
+        except StorageUnavailableError:
+            raise
+        except Exception as error:
+            errors[f"{origin} {due.notification_id}"] = error
+    if errors.keys() != reported:
+        await node.write(report)
 
 
 async def send_test_notification(node: NodeRuntime) -> list[ChannelTestResult]:
     """Send the operator a test email, if email is configured. Webhooks have their own test event."""
-    context, results = node.context, []
+    context = node.context
+    if not context.config.smtp_server:
+        return []
     with i18n.use_locale(context.config.language):
         text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)
-    for channel in get_configured_channels(node):
-        if channel.kind is DeliveryChannel.EMAIL:
-            try:
-                await channel.send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
-                failure = ""
-            except NotificationDeliveryError as error:
-                failure = str(error)
-            results.append(ChannelTestResult(channel.kind.name.lower(), failure))
-    return results
+    try:
+        await EmailChannel(context).send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
+    except NotificationDeliveryError as error:
+        return [ChannelTestResult("email", error.message.translate())]
+    return [ChannelTestResult("email", "")]

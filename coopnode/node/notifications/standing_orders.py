@@ -40,7 +40,7 @@ def build_notification(
         notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
         body = {"id": notification_id, "kind": models.NOTIFICATION_SIDE, "event": kind.value, "text": text}
         notification = OutgoingNotification(notification_id, body, subject)
-        return notification if is_member else guest_email.address_sign_in_link(tx, context, notification, address, url)
+        return notification if is_member else guest_email.address_to_user(tx, context, notification, address, url)
 
 
 def _find_address(tx: Transaction, standing: StandingOrder) -> str:

@@ -12,6 +12,7 @@ from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders import loading
 from coopnode.sales.orders import notifications as order_notifications
@@ -48,7 +49,7 @@ def build_link_email(
             {"text": "\n\n".join(paragraphs), "event": notice.event_kind},
             _("Your link to withdraw from an order with {name}", name=seller),
         )
-        return guest_email.address_receipt(context, notification, customer.email, url)
+        return guest_email.address_unconfirmed(context, notification, customer.email, url, EmailPurpose.WITHDRAWAL_LINK)
 
 
 def build_receipt(
@@ -85,4 +86,8 @@ def build_receipt(
             {"text": "\n\n".join(paragraphs), "event": notice.event_kind},
             _("Acknowledgment of your withdrawal from an order with {name}", name=seller),
         )
-        return guest_email.address_receipt(context, notification, statement.email, url)
+        row = tx.orders.get(notice.thread_id, notice.side)
+        purpose = (
+            None if row and withdrawals.is_confirmed_address(mailbox, row, statement.email) else EmailPurpose.WITHDRAWAL
+        )
+        return guest_email.address_unconfirmed(context, notification, statement.email, url, purpose)

@@ -16,6 +16,7 @@ from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.email_addresses import parse_email
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _
@@ -153,8 +154,10 @@ def check_out(
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
         order_notifications.save_access_token(tx, context, checkout_id, access_token)
-        is_verified = customer["email"].lower() == verified_email
-        order_notifications.queue_first_email(tx, context, checkout_id, customer["email"], is_verified=is_verified)
+        email = parse_email(customer["email"])
+        order_notifications.queue_first_email(
+            tx, context, checkout_id, email, is_verified=email.lower() == verified_email
+        )
     return True, mailbox.post_commit
 
 

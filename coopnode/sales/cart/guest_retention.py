@@ -19,7 +19,6 @@ ACCOUNT_INACTIVE_DAYS = 730
 """A buyer account is deleted after this long without a sign-in. Until then it keeps its orders."""
 SESSION_MAX_AGE_MS = 30 * DAY_MS
 """How long a buyer stays signed in."""
-_UNSENT_EMAIL_RETENTION_MS = 7 * DAY_MS
 _SIGN_IN_REQUEST_RETENTION_MS = DAY_MS // 24
 """Requests for sign-in links count toward an hourly quota."""
 
@@ -35,7 +34,6 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     users, now_ms = mailbox.tx.buyer_users, mailbox.context.env.now_ms()
     users.delete_expired(now_ms - _SIGN_IN_REQUEST_RETENTION_MS, now_ms - SESSION_MAX_AGE_MS)
     mailbox.tx.large_carts.delete_before(now_ms - CART_MAX_AGE_S * 1_000)
-    mailbox.tx.companies.delete_emails(before_ms=now_ms - _UNSENT_EMAIL_RETENTION_MS)
     for account_id in users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS):
         users.delete_account(account_id)
     expired = mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context))

@@ -8,9 +8,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import Message, _
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.guests import emails
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders.notifications import get_notification_channels
-from coopnode.storage.tables.companies import CompanyEmailRow, CompanyRole
+from coopnode.storage.tables.companies import CompanyRole
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
@@ -32,7 +33,6 @@ class TradeEvent(StrEnum):
 
 
 _COMPANY_ROLES = CompanyRole.ADMINISTRATOR | CompanyRole.ACCOUNTS_PAYABLE
-_EMAIL_ID_BYTES = 16
 
 
 def describe_for_customer(event: TradeEvent, name: str) -> Message:
@@ -64,11 +64,8 @@ def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeE
     for user in tx.companies.list_users(company.account_id):
         if user.user_id is not None and user.roles & _COMPANY_ROLES:
             with i18n.use_locale(user.language):
-                texts = str(subject), f"{subject} " + _("See your suppliers, terms and balances:")
-            email_id, now_ms = context.env.random_bytes(_EMAIL_ID_BYTES), context.env.now_ms()
-            tx.companies.queue_email(
-                CompanyEmailRow(email_id, user.email, user.language, *texts, SUPPLIERS_PATH, now_ms)
-            )
+                texts = subject.translate(), f"{subject.translate()} " + _("See your suppliers, terms and balances:")
+            emails.queue_email(tx, context, emails.QueuedEmail(user.email, user.language, *texts, SUPPLIERS_PATH))
 
 
 def _notify_operator(mailbox: MessageBox, account: TradeAccountRow, scope: str, event: TradeEvent) -> None:

@@ -10,6 +10,7 @@ from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.email_addresses import normalize_email
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.protocol.orders.trade_accounts import AccountStatus
@@ -100,7 +101,8 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
             orders.append(AccountOrder(row.thread_id.hex(), order.number, balance, *flags))
     return CustomerView(
         **asdict(build_account_view(CatalogReader(tx, context), account, context.env.now_ms())),
-        **{name: details.get(name, "") for name in ("email", "phone", "vat_id")},
+        email=normalize_email(str(details.get("email", ""))),
+        **{name: details.get(name, "") for name in ("phone", "vat_id")},
         address=msgspec.structs.replace(PostalAddress(), **address) if address else None,
         application_text=details.get("text", ""),
         orders=orders,

@@ -2,7 +2,7 @@
 
 Anyone can type any address, so a guest's address gets one request for consent, without the guest's text, and nothing
 else until its owner confirms, except sign-in links and emails about a withdrawal. A *subscription* covers one
-checkout, one report, or one guest in one goal room. The notification scheduler enforces its state when it sends.
+checkout, one report, or one guest in one goal room. Its state is enforced when an email is sent.
 """
 
 from __future__ import annotations
@@ -12,24 +12,21 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from enum import StrEnum
 from typing import NamedTuple
 
-from coopnode.common.config import is_email_address
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.sales.guests import email_quotas
+from coopnode.sales.guests.email_quotas import KEY_BYTES, EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.orders import GUEST_SIDE
 
 CONSENT_REQUEST_EVENT = "email_opt_in"
 """The kind of notification that asks for consent."""
-MAX_REQUESTS_PER_DAY = 3
-"""Limit on requests to one address, over all features."""
-MAX_EMAILS_PER_DAY = 8
-"""Limit on requests and acknowledgments of withdrawal together. The law requires the latter even without consent."""
 BLOCK_MS = 365 * DAY_MS
 """How long an address is not asked again after its owner has refused."""
-_KEY_BYTES = 16
 
 
 class EmailLinkPurpose(StrEnum):
@@ -48,10 +45,8 @@ class EmailSubscription(NamedTuple):
 
 
 def identify_subscription(context: NodeContext, subscription_id: bytes, address: str) -> EmailSubscription:
-    """Return the subscription of an address. Case and a "+" suffix do not make an address a different one."""
-    name, _, host = address.casefold().rpartition("@")
-    key = keystore.derive_secret(context.keys, f"email address {name.partition('+')[0]}@{host}")
-    return EmailSubscription(subscription_id, key[: 2 * _KEY_BYTES])
+    """Return the subscription of a normalized address."""
+    return EmailSubscription(subscription_id, email_quotas.hash_address(context, address))
 
 
 def request_consent(
@@ -59,36 +54,20 @@ def request_consent(
 ) -> None:
     """Queue the request for consent as a notification under *thread_id* and *scope*.
 
-    Does nothing if this node sends no email, or if the address is invalid, blocked or was asked too often.
+    Does nothing if this node sends no email, or if the address is empty, blocked or was asked too often. Raises
+    EmailQuotaError. An order's request is also its confirmation, so it waits for the quotas instead.
     """
-    if not context.config.smtp_server or not is_email_address(address):
+    if not context.config.smtp_server or not address:
         return
-    if admit_first_email(tx, context, subscription_id, address):
-        address_key = identify_subscription(context, subscription_id, address).address_key
+    address_key, sender = email_quotas.hash_address(context, address), email_quotas.identify_client(context)
+    if scope == GUEST_SIDE:
+        is_allowed = not tx.email_subscriptions.is_blocked(address_key, context.env.now_ms())
+    else:
+        is_allowed = email_quotas.reserve(tx, context, EmailPurpose.UPDATES, address, sender)
+    if is_allowed:
         tx.email_subscriptions.add(subscription_id, address_key, EmailConsent.PENDING)
         channels = frozenset({DeliveryChannel.EMAIL})
-        tx.notifications.add(thread_id, scope, CONSENT_REQUEST_EVENT, context.env.now_ms(), channels)
-
-
-def admit_first_email(tx: Transaction, context: NodeContext, subscription_id: bytes, address: str) -> bool:
-    """Return whether an unconfirmed address may get one more email, and if so count it."""
-    table, now_ms = tx.email_subscriptions, context.env.now_ms()
-    address_key = identify_subscription(context, subscription_id, address).address_key
-    is_limited = table.count_requests(address_key, now_ms - DAY_MS) >= MAX_REQUESTS_PER_DAY
-    if not is_limited and not table.is_blocked(address_key, now_ms):
-        table.record_request(address_key, subscription_id, now_ms)
-        return True
-    return False
-
-
-def reserve_receipt(tx: Transaction, context: NodeContext, address: str, max_per_day: int = MAX_EMAILS_PER_DAY) -> bool:
-    """Count an email that needs no consent. Return False if the address is blocked or has had too many emails."""
-    table, now_ms = tx.email_subscriptions, context.env.now_ms()
-    address_key = identify_subscription(context, b"", address).address_key
-    if table.is_blocked(address_key, now_ms) or table.count_requests(address_key, now_ms - DAY_MS) >= max_per_day:
-        return False
-    table.record_request(address_key, context.env.random_bytes(_KEY_BYTES), now_ms)
-    return True
+        tx.notifications.add(thread_id, scope, CONSENT_REQUEST_EVENT, context.env.now_ms(), channels, sender)
 
 
 def confirm_subscription(tx: Transaction, subscription: EmailSubscription) -> None:
@@ -118,10 +97,10 @@ def make_link_path(context: NodeContext, purpose: EmailLinkPurpose, subscription
 def verify_link_code(context: NodeContext, purpose: EmailLinkPurpose, code: str) -> EmailSubscription:
     """Return the subscription that a link's code names. Raises NotFoundError."""
     try:
-        data = urlsafe_b64decode(code.encode("ascii") + b"==")[:-_KEY_BYTES]
+        data = urlsafe_b64decode(code.encode("ascii") + b"==")[:-KEY_BYTES]
     except ValueError:
         data = b""
-    subscription = EmailSubscription(data[_KEY_BYTES:], data[:_KEY_BYTES].hex())
+    subscription = EmailSubscription(data[KEY_BYTES:], data[:KEY_BYTES].hex())
     if not hmac.compare_digest(_make_code(context, purpose, subscription).encode(), code.encode(errors="replace")):
         raise NotFoundError("This link is invalid or has expired.")
     return subscription
@@ -129,5 +108,5 @@ def verify_link_code(context: NodeContext, purpose: EmailLinkPurpose, code: str)
 
 def _make_code(context: NodeContext, purpose: EmailLinkPurpose, subscription: EmailSubscription) -> str:
     data = bytes.fromhex(subscription.address_key) + subscription.subscription_id
-    mac = bytes.fromhex(keystore.derive_secret(context.keys, f"email link {purpose} {data.hex()}"))[:_KEY_BYTES]
+    mac = bytes.fromhex(keystore.derive_secret(context.keys, f"email link {purpose} {data.hex()}"))[:KEY_BYTES]
     return urlsafe_b64encode(data + mac).decode().rstrip("=")

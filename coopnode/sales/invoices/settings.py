@@ -8,7 +8,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from coopnode.common import regions
-from coopnode.common.config import is_email_address
+from coopnode.common.email_addresses import normalize_email, parse_email
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.protocol.errors import ProtocolError
@@ -50,8 +50,8 @@ def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings)
     """
     profile = SellerTerms(tx, context, context.member_id).get_profile()
     defaults = {name: profile.get(name, "") for name in ("country", "phone")}
-    if is_email_address(profile.get("email", "")):  # a profile may hold "-" or several addresses
-        defaults["email"] = profile["email"]
+    if email := normalize_email(profile.get("email", "")):  # a profile may hold "-" or several addresses
+        defaults["email"] = email
     if not (settings.address or settings.city):
         defaults["address"] = profile.get("address", "")
     return InvoiceIssuer(**{name: getattr(settings, name) or defaults.get(name, "") for name in _ISSUER_FIELDS})
@@ -63,6 +63,7 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
     settings = replace(
         settings,
         country=country,
+        email=parse_email(settings.email),
         vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
         tax_number=tax_ids.parse_tax_number(settings.tax_number, country),
         registration=tax_ids.parse_registration(settings.registration, country),

@@ -11,9 +11,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-from coopnode.common.config import is_email_address
-from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.common.i18n import Message
+from coopnode.common.email_addresses import normalize_email, parse_email
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_number
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -23,7 +22,8 @@ from coopnode.protocol.orders import events, reducer, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderLine, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.guests import email_consent
+from coopnode.sales.guests import email_quotas
+from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
@@ -35,8 +35,6 @@ RECEIPT_EVENT_PREFIX = "withdrawal_receipt:"
 """The kind of notification that acknowledges a statement. The statement's message ID in hex follows."""
 LINK_EVENT = "withdrawal_link"
 """The kind of notification that gives a guest the link to an order's withdrawal form."""
-MAX_LINKS_PER_DAY = email_consent.MAX_EMAILS_PER_DAY - 2
-"""Anyone can ask for links, so they must not use up the emails that are left for acknowledgments."""
 
 
 def get_open_quantity(line: OrderLine) -> Quantity:
@@ -56,6 +54,7 @@ def can_withdraw(order: OrderState) -> bool:
 
 def find_guest_orders(mailbox: MessageBox, number: str, email: str) -> list[OrderRow]:
     """Return the guest orders placed on this node with this order number and email address."""
+    email = normalize_email(email)
     return [
         row
         for row in (mailbox.tx.orders.list_guest_orders_by_number(number) if number and email else ())
@@ -67,9 +66,8 @@ def queue_link_email(tx: Transaction, context: NodeContext, row: OrderRow, email
     """Queue the link to a guest order's withdrawal form, unless *email*, the order's address, is blocked or limited."""
     if (
         context.config.smtp_server
-        and is_email_address(email)
         and not tx.notifications.has_unsent_email(row.thread_id, GUEST_SIDE, LINK_EVENT)
-        and email_consent.reserve_receipt(tx, context, email, MAX_LINKS_PER_DAY)
+        and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL_LINK, normalize_email(email))
     ):
         channels = frozenset({DeliveryChannel.EMAIL})
         tx.notifications.add(row.thread_id, GUEST_SIDE, LINK_EVENT, context.env.now_ms(), channels)
@@ -95,9 +93,7 @@ def submit_withdrawal(
         raise InvalidInputError("Until the shop has accepted this order, you can only withdraw from all of it.")
     if not name:
         raise InvalidInputError("Enter your name.").for_field("name")
-    if email and not is_email_address(email):
-        message = Message("'{text}' is not a valid email address.", text=truncate_input(email))
-        raise InvalidInputError(message).for_field("email")
+    email = parse_email(email)
     body: dict[str, Any] = {"event": OrderEventKind.WITHDRAW.value} | ({"lines": lines} if lines is not None else {})
     private = {"name": name} | ({"email": email} if email else {})
     try:
@@ -125,11 +121,16 @@ def _reserve_receipt(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
     """Return whether an acknowledgment can be emailed. An address that the guest has not confirmed is rate-limited."""
     if not email or not mailbox.context.config.smtp_server:
         return False
+    return is_confirmed_address(mailbox, row, email) or email_quotas.try_reserve(
+        mailbox.tx, mailbox.context, EmailPurpose.WITHDRAWAL, email
+    )
+
+
+def is_confirmed_address(mailbox: MessageBox, row: OrderRow, email: str) -> bool:
+    """Return whether *email* is the address of a guest's order, and its owner has confirmed it."""
     consent = mailbox.tx.email_subscriptions.get_consent(row.cart_id)
     is_confirmed = consent in (EmailConsent.CONFIRMED, EmailConsent.WITHDRAWN)
-    if is_confirmed and email.casefold() == loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold():
-        return True
-    return email_consent.reserve_receipt(mailbox.tx, mailbox.context, email)
+    return is_confirmed and email.casefold() == loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold()
 
 
 def list_withdrawals(mailbox: MessageBox, order: OrderState) -> list[WithdrawalView]:
@@ -150,7 +151,7 @@ def _build_view(mailbox: MessageBox, order: OrderState, event: OrderEvent) -> Wi
         message_id=event.message.message_id.hex(),
         submitted_at_ms=event.message.sent_at_ms,
         name=private.get("name", ""),
-        email=private.get("email", ""),
+        email=normalize_email(private.get("email", "")),
         items=[
             f"{format_number(decode_decimal(quantity))} × {order.lines[number].quoted['title']}"
             for number, quantity in body.get("lines", ())

@@ -9,23 +9,20 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.guests import emails
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.notifications import get_access_token
 from coopnode.storage import Transaction
-from coopnode.storage.tables.companies import CompanyEmailRow, CompanyRole, CompanyUserRow
-
-_EMAIL_ID_BYTES = 16
+from coopnode.storage.tables.companies import CompanyRole, CompanyUserRow
 
 
 def queue_email(
     tx: Transaction, context: NodeContext, user: CompanyUserRow, subject: Message, text: Message, path: str
 ) -> None:
     """Queue an email in the user's language that ends with a link to *path*, if this node can send email."""
-    if context.config.smtp_server:
-        email_id, now_ms = context.env.random_bytes(_EMAIL_ID_BYTES), context.env.now_ms()
-        with i18n.use_locale(user.language):
-            email = CompanyEmailRow(email_id, user.email, user.language, str(subject), str(text), path, now_ms)
-        tx.companies.queue_email(email)
+    with i18n.use_locale(user.language):
+        email = emails.QueuedEmail(user.email, user.language, subject.translate(), text.translate(), path)
+    emails.queue_email(tx, context, email)
 
 
 def notify_approvers(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
+from coopnode.sales.guests import emails
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.companies import CompanyRole, CompanyUserRow, PurchaseStatus
@@ -57,4 +58,5 @@ def leave_companies(tx: Transaction, context: NodeContext, email: str) -> BuyerU
     place = None if user is None else tx.companies.get_user(user.user_id)
     for row in [*tx.companies.list_invitations(email), *([place] if place else ())]:
         remove_user(tx, context, row.account_id, email)
+    emails.erase_emails(tx, email)
     return tx.buyer_users.find(email)

@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from coopnode.common.config import is_email_address
-from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS
 from coopnode.protocol.orders.models import OrderState
@@ -41,6 +41,7 @@ def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest
         customer = msgspec.convert(fields, CustomerDetails)
     except msgspec.ValidationError as error:
         raise InvalidInputError("Invalid input: {detail}.", detail=str(error)) from error
+    customer.email = parse_email(customer.email)
     customer.shipping_address = _complete_address(customer.shipping_address, customer.name)
     customer.billing_address = _complete_address(customer.billing_address, customer.name)
     if customer.shipping_address is not None:
@@ -137,8 +138,6 @@ def _check_deliverable(customer: CustomerDetails, address: PostalAddress, *, is_
         return
     if not customer.email:
         raise InvalidInputError("Enter an email address or a phone number, so that the shop can reach you.")
-    if not is_email_address(customer.email):
-        raise InvalidInputError("'{text}' is not a valid email address.", text=truncate_input(customer.email))
 
 
 def _add_member_details(mailbox: MessageBox, customer: CustomerDetails) -> None:

@@ -11,6 +11,7 @@ from typing import Any
 
 import msgspec
 
+from coopnode.common.email_addresses import normalize_email
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
@@ -38,7 +39,7 @@ def get_customer_id(mailbox: MessageBox, order: OrderState) -> bytes | None:
 
 
 def load_guest_contact(mailbox: MessageBox, thread_id: bytes) -> tuple[CustomerDetails, str]:
-    """Return the details and the language tag that a guest of this node entered. The address is not validated."""
+    """Return the details and the language tag that a guest of this node entered."""
     order = reduce_thread(mailbox.load_thread(thread_id))
     if order is None:
         return CustomerDetails(), ""
@@ -59,6 +60,8 @@ def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
     for event in order.history:
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
             customer |= load_private_part(mailbox, event)
+    if email := normalize_email(str(customer.pop("email", ""))):  # the buyer's node may not have checked it
+        customer["email"] = email
     return customer
 
 

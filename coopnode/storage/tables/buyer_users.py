@@ -34,7 +34,6 @@ class SignInLinkRow:
     language: str
     next_path: str
     created_at_ms: int
-    is_sent: bool
 
 
 class BuyerUserTable(PasskeyTable):
@@ -94,8 +93,7 @@ class BuyerUserTable(PasskeyTable):
 
     def add_link(self, link: SignInLinkRow) -> None:
         """Store a request for a sign-in link."""
-        row = (*astuple(link)[:-1], int(link.is_sent))
-        self._db.execute("INSERT INTO buyer_sign_in_links VALUES (?, ?, ?, ?, ?, ?)", row)
+        self._db.execute("INSERT INTO buyer_sign_in_links VALUES (?, ?, ?, ?, ?)", astuple(link))
 
     def get_link(self, link_id: bytes, since_ms: int) -> SignInLinkRow | None:
         """Return an unused link that was requested since *since_ms*, or None."""
@@ -105,26 +103,18 @@ class BuyerUserTable(PasskeyTable):
         """Return an address's unused links that were requested since *since_ms*."""
         return self._select_links("email = ?", since_ms, email)
 
-    def list_unsent_links(self, since_ms: int) -> list[SignInLinkRow]:
-        """Return the links requested since *since_ms* that are still to be emailed, oldest first."""
-        return self._select_links("is_sent = 0", since_ms)
-
     def _select_links(self, condition: str, since_ms: int, *parameters: object) -> list[SignInLinkRow]:
         rows = self._db.execute(
             f"SELECT * FROM buyer_sign_in_links WHERE created_at_ms >= ? AND email <> '' AND {condition}"
             " ORDER BY created_at_ms",
             (since_ms, *parameters),
         )
-        return [SignInLinkRow(row[0], row[1], row[2], row[3], row[4], bool(row[5])) for row in rows]
+        return [SignInLinkRow(*row) for row in rows]
 
     def count_link_requests(self, since_ms: int) -> int:
         """Return how many links were requested since *since_ms*, whether or not they were sent."""
         sql = "SELECT count(*) FROM buyer_sign_in_links WHERE created_at_ms >= ?"
         return int(self._db.execute(sql, (since_ms,)).fetchone()[0])
-
-    def mark_link_sent(self, link_id: bytes) -> None:
-        """Record that a link was emailed."""
-        self._db.execute("UPDATE buyer_sign_in_links SET is_sent = 1 WHERE id = ?", (link_id,))
 
     def revoke_links(self, email: str) -> None:
         """Invalidate all links to an address. They still count as requests."""

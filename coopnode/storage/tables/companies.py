@@ -103,20 +103,6 @@ class PurchaseRow:
     """The checkout's access token."""
 
 
-@dataclass(frozen=True, slots=True)
-class CompanyEmailRow:
-    """An email that waits to be sent to a company's user."""
-
-    email_id: bytes
-    address: str
-    language: str
-    subject: str
-    text: str
-    path: str
-    """Of the page that the email links to."""
-    created_at_ms: int
-
-
 class CompanyTable:
     """Access to `companies` and the `company_*` tables."""
 
@@ -249,16 +235,3 @@ class CompanyTable:
         return sum(int(self._db.execute(sql).fetchone()[0]) for sql in queries)
 
     # Email
-
-    def queue_email(self, email: CompanyEmailRow) -> None:
-        """Queue an email."""
-        self._replace("company_emails", astuple(email))
-
-    def list_emails(self) -> list[CompanyEmailRow]:
-        """Return the queued emails, oldest first."""
-        rows = self._db.execute("SELECT * FROM company_emails ORDER BY created_at_ms, address, id")
-        return [CompanyEmailRow(*row) for row in rows]
-
-    def delete_emails(self, email_id: bytes = b"", before_ms: int = 0) -> None:
-        """Delete the email with this ID, and all that were queued before *before_ms*."""
-        self._db.execute("DELETE FROM company_emails WHERE id = ? OR created_at_ms < ?", (email_id, before_ms))

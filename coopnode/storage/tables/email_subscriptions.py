@@ -1,4 +1,4 @@
-"""Guests' consent to receive email, and the limit on asking for it.
+"""Guests' consent to receive email, and the quotas on email without it.
 
 Addresses are stored only as keyed hashes (`address_key`).
 """
@@ -6,6 +6,7 @@ Addresses are stored only as keyed hashes (`address_key`).
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Sequence
 from enum import IntEnum
 
 
@@ -21,7 +22,7 @@ class EmailConsent(IntEnum):
 
 
 class EmailSubscriptionTable:
-    """Access to the `email_subscriptions`, `email_consent_requests` and `email_blocks` tables."""
+    """Access to the `email_subscriptions`, `email_reservations` and `email_blocks` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -30,12 +31,6 @@ class EmailSubscriptionTable:
         """Store a subscription."""
         self._db.execute(
             "INSERT OR REPLACE INTO email_subscriptions VALUES (?, ?, ?)", (subscription_id, address_key, consent)
-        )
-
-    def record_request(self, address_key: str, request_id: bytes, now_ms: int) -> None:
-        """Count an email to an address that has not been confirmed."""
-        self._db.execute(
-            "INSERT OR REPLACE INTO email_consent_requests VALUES (?, ?, ?)", (address_key, request_id, now_ms)
         )
 
     def get_consent(self, subscription_id: bytes | None) -> EmailConsent:
@@ -51,10 +46,29 @@ class EmailSubscriptionTable:
         """Delete a subscription. It still counts as a request to its address."""
         self._db.execute("DELETE FROM email_subscriptions WHERE id = ?", (subscription_id,))
 
-    def count_requests(self, address_key: str, since_ms: int) -> int:
-        """Return how often an address was asked for consent since *since_ms*."""
-        sql = "SELECT count(*) FROM email_consent_requests WHERE address_key = ? AND at_ms >= ?"
-        return int(self._db.execute(sql, (address_key, since_ms)).fetchone()[0])
+    def add_reservation(self, purpose: str, address_key: str, sender: str, now_ms: int) -> None:
+        """Count an email to an address that has not been confirmed."""
+        sql = "INSERT INTO email_reservations (purpose, address_key, sender, at_ms, job_id) VALUES (?, ?, ?, ?, 0)"
+        self._db.execute(sql, (purpose, address_key, sender, now_ms))
+
+    def use_reservation(self, purpose: str, address_key: str, job_id: int) -> bool:
+        """Give a job an unused reservation unless it has one, and return whether it now has."""
+        sql = (
+            "UPDATE email_reservations SET job_id = ? WHERE id = (SELECT id FROM email_reservations"
+            " WHERE purpose = ? AND address_key = ? AND (job_id = 0 OR job_id = ?) ORDER BY job_id DESC, id LIMIT 1)"
+        )
+        return self._db.execute(sql, (job_id, purpose, address_key, job_id)).rowcount > 0
+
+    def count_reservations(
+        self, purposes: Sequence[str], sender: str, since_ms: int, address_key: str = ""
+    ) -> tuple[int, int]:
+        """Return the number of emails to an address, or with "" to any: in total, and from *sender*."""
+        total, by_sender = self._db.execute(
+            "SELECT count(*), count(CASE WHEN sender = ? THEN 1 END) FROM email_reservations"
+            f" WHERE purpose IN ({', '.join('?' * len(purposes))}) AND at_ms >= ? AND ? IN ('', address_key)",
+            (sender, *purposes, since_ms, address_key),
+        ).fetchone()
+        return int(total), int(by_sender)
 
     def block_address(self, address_key: str, until_ms: int) -> None:
         """Stop asking an address for consent, and delete its pending subscriptions."""
@@ -70,5 +84,5 @@ class EmailSubscriptionTable:
 
     def delete_expired(self, requests_before_ms: int, now_ms: int) -> None:
         """Delete old requests and the blocks that have run out."""
-        self._db.execute("DELETE FROM email_consent_requests WHERE at_ms < ?", (requests_before_ms,))
+        self._db.execute("DELETE FROM email_reservations WHERE at_ms < ?", (requests_before_ms,))
         self._db.execute("DELETE FROM email_blocks WHERE until_ms <= ?", (now_ms,))

@@ -47,7 +47,7 @@ class JobRow:
     response_status: int | None = None
     """The HTTP status of the last attempt."""
     revision: int = 0
-    """Increases with each change, so that the outcome of a run does not overwrite a change made during it."""
+    """Increase it to have the outcome of a run that is under way ignored."""
     status: JobStatus = JobStatus.PENDING
     cause: Message | None = None
     """Why the last attempt failed."""
@@ -121,7 +121,7 @@ class JobTable:
     def restart(self, **filters: object) -> int:
         """Make the matching jobs due now, with all their attempts ahead, and return their number."""
         self.has_new_work = True
-        changes = "status = 'pending', due_ms = 0, attempts = 0, revision = revision + 1"
+        changes = "status = 'pending', due_ms = 0, attempts = 0"
         return self._db.execute(f"UPDATE jobs SET {changes} WHERE {_match(filters)}", tuple(filters.values())).rowcount
 
     def postpone(self, kind: str, destination: str, until_ms: int) -> None:

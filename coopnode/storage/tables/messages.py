@@ -172,6 +172,7 @@ class MessageTable:
                 (thread_id,),
             )
         self._db.execute("DELETE FROM messages WHERE thread = ?", (thread_id,))
+        self._db.execute("DELETE FROM jobs WHERE subject_id = ? AND kind = 'email'", (thread_id,))
         self._db.execute("INSERT OR IGNORE INTO deleted_threads VALUES (?)", (thread_id,))
 
     def set_timer(self, thread_id: bytes, kind: str, at_ms: int | None) -> None:

@@ -1,4 +1,4 @@
-"""Pending order notifications per channel, guests' order links, and saved replies.
+"""Order notifications, guests' order links, and saved replies.
 
 A notification stores only the order and the event kind, never names or message text.
 """
@@ -11,19 +11,23 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+import msgspec
+
+from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
+
 
 class DeliveryChannel(StrEnum):
-    """The channels through which a notification is delivered. The values are column names."""
+    """The channels through which a notification is delivered. Those that send it are kinds of jobs."""
 
-    WEB = "seen"
+    WEB = "web"
     """Viewed on the order page."""
-    WEBHOOK = "webhook_sent"
+    WEBHOOK = "notification_webhook"
     """Posted to the operator's webhook."""
-    EMAIL = "email_sent"
+    EMAIL = "notification_email"
     """Sent by email."""
 
 
-_ALL_DELIVERED_SQL = " AND ".join(f"{channel.value} = 1" for channel in DeliveryChannel)
+_MAX_JOBS_PER_ORDER = 10_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,73 +40,65 @@ class NotificationRow:
     """The side to notify: `buyer` or `seller`."""
     event_kind: str
     at_ms: int
+    sender: str = ""
+    """For an email to an unconfirmed address, whose quota it counts toward."""
+
+
+def decode_notification(job: JobRow) -> NotificationRow:
+    """Return the notification that a job sends."""
+    return msgspec.json.decode(job.payload, type=NotificationRow)
 
 
 class NotificationTable:
     """Access to the `notifications`, `guest_links` and `saved_replies` tables."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
+        self._db, self._jobs = connection, jobs
 
     def add(
-        self, thread_id: bytes, side: str, event_kind: str, at_ms: int, channels: frozenset[DeliveryChannel]
+        self,
+        thread_id: bytes,
+        side: str,
+        event_kind: str,
+        at_ms: int,
+        channels: frozenset[DeliveryChannel],
+        sender: str = "",
     ) -> None:
         """Queue a notification of an order event for delivery through the given channels."""
-        if channels:
-            delivered_flags = (channel not in channels for channel in DeliveryChannel)
-            self._db.execute(
-                "INSERT INTO notifications (thread, side, event_kind, at_ms, seen, webhook_sent, email_sent) "
-                "VALUES (?, ?, ?, "
-                "?, ?, ?, ?)",
-                (thread_id, side, event_kind, at_ms, *delivered_flags),
-            )
+        if not channels:
+            return
+        sql = "INSERT INTO notifications (thread, side, event_kind, at_ms) VALUES (?, ?, ?, ?)"
+        number = self._db.execute(sql, (thread_id, side, event_kind, at_ms)).lastrowid or 0
+        if DeliveryChannel.WEB not in channels:
+            self._db.execute("DELETE FROM notifications WHERE id = ?", (number,))
+        payload = msgspec.json.encode(NotificationRow(number, thread_id, side, event_kind, at_ms, sender))
+        # New orders and buyers have their own workers, so that a backlog of other notifications cannot delay them.
+        destination = "new orders" if event_kind == "place_order" else "buyers" if side == "guest" else ""
+        for channel in sorted(channels - {DeliveryChannel.WEB}):
+            key = f"{side} {event_kind} {number}"
+            self._jobs.add(JobRow(channel, key, at_ms, payload, destination, subject_id=thread_id))
 
     def has_unseen(self, thread_id: bytes, side: str, event_kind: str) -> bool:
         """Return whether an unseen notification of this kind exists for the order."""
         row = self._db.execute(
-            "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND event_kind = ? AND seen = 0",
+            "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND event_kind = ?",
             (thread_id, side, event_kind),
         ).fetchone()
         return row is not None
 
     def has_unsent_email(self, thread_id: bytes, side: str, event_kind: str) -> bool:
         """Return whether an email of this kind is queued for the order."""
-        sql = "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND event_kind = ? AND email_sent = 0"
-        return self._db.execute(sql, (thread_id, side, event_kind)).fetchone() is not None
-
-    def list_undelivered(self, channel: DeliveryChannel, since_ms: int, limit: int = 100) -> list[NotificationRow]:
-        """Return the notifications since *since_ms* that have not been delivered through a channel, oldest first.
-
-        New orders come before all others, so that a backlog cannot delay them.
-        """
-        condition = f"NOT {channel.value} AND at_ms >= ?"
-        rows = self._db.execute(
-            f"SELECT id, thread, side, event_kind, at_ms FROM notifications WHERE {condition} "
-            "ORDER BY event_kind <> 'place_order', at_ms, id LIMIT ?",
-            (since_ms, limit),
-        )
-        return [NotificationRow(*row) for row in rows]
-
-    def mark_delivered(self, notification_id: int, channel: DeliveryChannel) -> None:
-        """Mark a notification as delivered through a channel, and delete it once all channels are done."""
-        self._db.execute(f"UPDATE notifications SET {channel.value} = 1 WHERE id = ?", (notification_id,))
-        self._db.execute(f"DELETE FROM notifications WHERE id = ? AND {_ALL_DELIVERED_SQL}", (notification_id,))
+        jobs = self._list_jobs(thread_id, side, event_kind)
+        return any(job.kind == DeliveryChannel.EMAIL and job.status is JobStatus.PENDING for job in jobs)
 
     def mark_seen(self, thread_id: bytes, side: str) -> int:
         """Mark an order's notifications as seen, and return how many were unseen."""
-        unseen_count = self._db.execute(
-            "UPDATE notifications SET seen = 1 WHERE thread = ? AND side = ? AND seen = 0", (thread_id, side)
-        ).rowcount
-        if unseen_count:
-            self._db.execute(
-                f"DELETE FROM notifications WHERE thread = ? AND side = ? AND {_ALL_DELIVERED_SQL}", (thread_id, side)
-            )
-        return unseen_count
+        return self._db.execute("DELETE FROM notifications WHERE thread = ? AND side = ?", (thread_id, side)).rowcount
 
     def get_unseen(self, side: str, thread_ids: Sequence[bytes]) -> dict[bytes, list[str]]:
         """Return the event kinds of the given orders' unseen notifications, keyed by order (thread) ID."""
         events: defaultdict[bytes, list[str]] = defaultdict(list)
-        condition = f"thread IN ({', '.join('?' * len(thread_ids))}) AND side = ? AND seen = 0"
+        condition = f"thread IN ({', '.join('?' * len(thread_ids))}) AND side = ?"
         for thread_id, event_kind in self._db.execute(
             f"SELECT thread, event_kind FROM notifications WHERE {condition} ORDER BY id", (*thread_ids, side)
         ):
@@ -114,14 +110,25 @@ class NotificationTable:
         self._db.execute(
             "DELETE FROM notifications WHERE thread = ? AND side = ? AND event_kind = ?", (thread_id, side, event_kind)
         )
+        for job in self._list_jobs(thread_id, side, event_kind):
+            self._jobs.delete(job_id=job.job_id)
 
     def delete_for_order(self, thread_id: bytes, side: str) -> None:
         """Delete the buyer's or the seller's notifications for an order."""
-        self._db.execute("DELETE FROM notifications WHERE thread = ? AND side = ?", (thread_id, side))
+        self.mark_seen(thread_id, side)
+        for job in self._list_jobs(thread_id, side):
+            self._jobs.delete(job_id=job.job_id)
 
     def delete_before(self, at_ms: int) -> None:
         """Delete notifications older than *at_ms*."""
         self._db.execute("DELETE FROM notifications WHERE at_ms < ?", (at_ms,))
+        for channel in DeliveryChannel:
+            self._jobs.delete_before(at_ms, kind=channel)
+
+    def _list_jobs(self, thread_id: bytes, side: str, event_kind: str = "") -> list[JobRow]:
+        prefix = f"{side} {event_kind} " if event_kind else f"{side} "
+        jobs = self._jobs.list_latest(_MAX_JOBS_PER_ORDER, subject_id=thread_id)
+        return [job for job in jobs if job.kind in tuple(DeliveryChannel) and job.key.startswith(prefix)]
 
     # Guest order links
 

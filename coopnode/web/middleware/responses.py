@@ -22,6 +22,7 @@ from aiohttp.typedefs import Middleware
 
 from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common import i18n
+from coopnode.common.clients import current_client
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
@@ -114,6 +115,7 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
     @web.middleware
     async def apply_rate_limit(request: web.Request, handler: Handler) -> web.StreamResponse:
         client = get_client_key(request)
+        current_client.set(client or "")
         if client is None or not node.context.config.requests_per_minute:
             return await handler(request)
         if ADMIN_API_PATH in request.path:  # also a tenant's. Shoppers on a till's network must not use up its quota.

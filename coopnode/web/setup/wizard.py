@@ -19,7 +19,8 @@ from aiohttp import hdrs, web
 
 from coopnode.accounts import passwords, users
 from coopnode.common import i18n, regions
-from coopnode.common.config import NodeConfig, is_email_address
+from coopnode.common.config import NodeConfig
+from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.setting_changes import parse_setting
@@ -119,7 +120,7 @@ class SetupWizard:
         if draft.owner is not None:
             form |= {
                 "username": draft.owner.username,
-                "email": draft.owner.username if is_email_address(draft.owner.username) else "",
+                "email": normalize_email(draft.owner.username),
             }
         if draft.shop is not None:
             form |= {name: getattr(draft.shop, name) for name in ShopDetails.__struct_fields__}
@@ -186,13 +187,13 @@ class SetupWizard:
 
     async def _save_shop(self, _request: web.Request, form: Form, errors: FormErrors) -> None:
         name = currency = ""
-        email, country = form.get("email", "").strip(), form.get("country", "")
+        email, country = normalize_email(form.get("email", "")), form.get("country", "")
         address = "\n".join(" ".join(line.split()) for line in form.get("address", "").strip().splitlines())
         with errors.catch():
             name = joining.parse_name(form, "name")
         with errors.catch():
             currency = str(parse_setting("currency", form.get("currency", "")))
-        if not (email.isprintable() and is_email_address(email)) or len(email.encode()) > MAX_EMAIL_BYTES:
+        if not email or len(email.encode()) > MAX_EMAIL_BYTES:
             errors["email"] = i18n.Message("Enter an email address such as shop@example.org.")
         if not (address and address.replace("\n", "").isprintable()) or len(address.encode()) > MAX_ADDRESS_BYTES:
             errors["address"] = i18n.Message("Enter an address of at most {limit} characters.", limit=MAX_ADDRESS_BYTES)

@@ -14,7 +14,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.config import is_email_address
+from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, format_day
 from coopnode.common.money import format_money, format_number
@@ -201,7 +201,7 @@ def parse_customer(
     customer: dict[str, Any] = {name: form[name] for name in CONTACT_FIELDS if form.get(name)}
     if "name" not in customer:
         errors["name"] = Message("Enter your name.")
-    if "email" in customer and not is_email_address(form["email"]):
+    if "email" in customer and not normalize_email(form["email"]):
         errors["email"] = Message("'{text}' is not a valid email address.", text=truncate_input(form["email"]))
     for name, parse in (("vat_id", tax_ids.parse_vat_id), ("peppol", tax_ids.parse_peppol_id)):
         with errors.catch(name):

@@ -1179,8 +1179,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/sales/legal/withdrawals.py",
         (
-            "        and email_consent.reserve_receipt(tx, context, email, MAX_LINKS_PER_DAY)",
-            "        and email_consent.reserve_receipt(tx, context, email)",
+            "        and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL_LINK, normalize_email(email))",
+            "        and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL, normalize_email(email))",
             "unit/web/shop/test_legal_pages.py::test_number_and_email_only_send_the_buyer_a_link",
         ),
     ),
@@ -1197,7 +1197,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
         ),
         (
-            "is_allowed = email_consent.admit_first_email(tx, context, link_id, address)",
+            "is_allowed = email_quotas.try_reserve(tx, context, EmailPurpose.SIGN_IN, address)",
             "is_allowed = True",
             "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
         ),

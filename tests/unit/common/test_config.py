@@ -213,22 +213,6 @@ def test_invalid_environment_variable_is_named_in_error(
     assert str(caught.value) == sentence
 
 
-@pytest.mark.parametrize(
-    ("text", "is_one"),
-    [
-        ("dora@example.org", True),
-        ("dora+orders@mail.example", True),
-        *(
-            (text, False)
-            for text in ("", "dora", "a@b@c", "a@x.org, b@y.org", "a@x.org;b@y.org", "Dora <a@x.org>", "a @x")
-        ),
-    ],
-)
-def test_email_address_must_have_exactly_one_recipient(text: str, is_one: bool) -> None:
-    """Guests enter this value, so multiple recipients would let them send mail to third parties."""
-    assert config.is_email_address(text) is is_one
-
-
 def test_misspelled_environment_variable_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COOPNODE_SERVICE_PORT", "80")  # set by container engines
     monkeypatch.setenv("COOPNODE_HOME", "/srv")

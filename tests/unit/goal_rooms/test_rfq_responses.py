@@ -17,7 +17,6 @@ from coopnode.goal_rooms.rpc_schemas import (
 )
 from coopnode.integrations.rpc_schemas import AddWebhook
 from coopnode.integrations.webhooks import add_webhook
-from coopnode.node.notifications import orders
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
@@ -25,6 +24,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_environment
 
@@ -133,15 +133,13 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     send_response(room_env, "solar")
     send_response(room_env, "solar", "We can, and cheaper.")
-    (notification,) = context.database.read(
-        orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK
-    )
+    (notification,) = context.database.read(get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK)
     assert (notification.body["kind"], notification.body["event"]) == ("rfq", "responded")
     assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
     context.database.write(lambda tx: tx.rfq_responses.delete_before(2**53))
-    due = context.database.read(orders.get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK)
-    assert [notification.is_obsolete for notification in due] == [True]
+    due = context.database.read(get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK)
+    assert due == []
 
 
 def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:

@@ -13,7 +13,6 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import LANGUAGES
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.node.notifications.orders import get_due_notifications
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.sales.cart import checkout
@@ -24,6 +23,7 @@ from coopnode.sales.legal.rpc_schemas import GetLegalTemplate, SetLegalText
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, OrderEnvironment, create_environment
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import inspect
 import random
+import re
 import types
 import typing
 from collections import Counter
@@ -51,7 +52,6 @@ ROW_ID_METHODS = {
     "messages.add",
     "messages.list_after",
     "messages.get_last_seq",
-    "notifications.list_undelivered",
 }
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
 FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
@@ -105,6 +105,8 @@ def random_value(kind: Any, rng: random.Random) -> Any:
     values = {name: random_value(hints[name], rng) for name in names}
     if kind is inventory.InventoryFilter:
         values["stock"] = rng.choice(["", *inventory.STOCK_CONDITIONS])
+    if "job_id" in values:
+        values["job_id"] = 0
     return kind(**values)
 
 
@@ -120,6 +122,8 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
         result = store.write_unsynced(call)
     except (RejectedValueError, StorageError, ProtocolError, TypeError, ValueError, LookupError) as error:
         return type(error)
+    if name.startswith(("jobs.", "punchout.")):
+        return re.sub(r"job_id=\d+|payload=b'{.*?}'|key='[^']* \d+'", "", repr(result))  # these hold row IDs
     if name in ROW_ID_METHODS:
         return len(result) if isinstance(result, list) else None
     return sorted(result, key=repr) if name in UNORDERED_METHODS else result
@@ -136,6 +140,8 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
         name = rng.choice(list(all_methods)) if step >= len(all_methods) else list(all_methods)[step]
         hints = typing.get_type_hints(all_methods[name])
         hints.pop("return", None)
+        if hints.pop("filters", None):
+            hints["kind"] = str
         arguments = {item: FIXED_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
         if name in SORT_ORDERS:
             arguments["sort"] = rng.choice(list(SORT_ORDERS[name]))

@@ -10,9 +10,8 @@ from http.cookies import SimpleCookie
 from typing import Any
 from urllib.parse import urlsplit
 
-from coopnode.node.notifications import scheduler
 from coopnode.node.notifications.channels import EmailChannel
-from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.notifications import take_due_emails
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields
 from tests.unit.web.harness import HttpResponse, RunningNode
 
@@ -27,13 +26,8 @@ def enable_email(shop: RunningNode) -> None:
 
 async def take_emails(shop: RunningNode) -> list[EmailMessage]:
     """Return the emails to buyers that are due, and mark them as sent."""
-    node, emails = shop.node, []
-    for source in (scheduler.SIGN_IN_SOURCE, scheduler.COMPANY_SOURCE, scheduler.ORDER_SOURCE):
-        for notification in await node.read(source.get_due, node.context, shop.url, DeliveryChannel.EMAIL):
-            await node.write(source.mark_sent, node.context, notification.notification_id, DeliveryChannel.EMAIL)
-            if not notification.is_obsolete and notification.recipient is not None:
-                emails.append(EmailChannel(node.context).build_email(notification))
-    return emails
+    due = await shop.node.write(take_due_emails, shop.node.context, shop.url)
+    return [EmailChannel(shop.node.context).build_email(email) for email in due if email.recipient is not None]
 
 
 def get_text(email: EmailMessage) -> str:

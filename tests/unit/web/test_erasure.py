@@ -10,8 +10,6 @@ import pytest
 
 from coopnode.integrations.rpc_schemas import AddApiToken, AddWebhook
 from coopnode.node import runtime
-from coopnode.node.notifications import orders as order_notifications
-from coopnode.node.notifications.channels import WebhookChannel
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.storage import Transaction
 from tests.support.webhooks import WebhookInbox, inbox
@@ -48,12 +46,6 @@ async def act_as_guest(node: RunningNode) -> None:
     assert (await guest.post("/goal", room)).status == 303
 
 
-async def queue_notification_webhooks(node: RunningNode) -> None:
-    channel = WebhookChannel(node.node)
-    for due in await node.node.read(order_notifications.get_due_notifications, node.node.context, "", channel.kind):
-        await channel.send(due)
-
-
 def list_empty_tables(tx: Transaction) -> list[str]:
     return [table for table in USED_TABLES if not tx.connection.execute(f"SELECT 1 FROM {table}").fetchall()]
 
@@ -78,7 +70,7 @@ async def test_erasure_leaves_nothing_in_the_database_index_or_logs(
         await act_as_guest(node)
         (order,) = (await node.node.execute(ListOrders())).orders
         await api.json(f"POST /orders/{order.id}/shipments", {}, Idempotency_Key="1")
-        await queue_notification_webhooks(node)
+        await node.node.jobs.run_due()
         await wait_until(lambda: any(MARK.encode() in delivery.body for delivery in inbox.received))
         assert await node.node.read(list_empty_tables) == []
         assert list_files_with_traces(context.data_dir.path)

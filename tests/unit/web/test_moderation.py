@@ -24,7 +24,7 @@ from coopnode.core import own_records
 from coopnode.core.publisher import PublisherPhase
 from coopnode.moderation import reports
 from coopnode.moderation.rpc_schemas import GetModerationLog, HideTarget, ListReports, ProposeHold, UnhideTarget
-from coopnode.node.notifications import moderation, orders
+from coopnode.node.notifications import moderation
 from coopnode.protocol.catalog.records import HIDDEN
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -35,6 +35,7 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.api import endpoints
 from coopnode.web.app import create_runner
 from tests.support.members import InMemoryCoop
+from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
 from tests.support.voting import WINDOW_MS, advance_time, cast_ballots, get_coop_state, run_poll
 from tests.unit.web.admin.test_admin_pages import log_in_admin
@@ -349,9 +350,7 @@ async def test_report_reaches_the_operator_and_the_decision_reaches_the_reporter
     )
 
     def take_emails() -> list[tuple[str, str]]:
-        due = context.database.read(orders.get_due_notifications, context, "", DeliveryChannel.EMAIL)
-        for email in due:
-            context.write(orders.mark_sent, context, email.notification_id, DeliveryChannel.EMAIL)
+        due = context.write(take_due_emails, context, "")
         return [(email.recipient.address if email.recipient else "", email.body["text"]) for email in due if email.body]
 
     async with serve_member(market) as node:

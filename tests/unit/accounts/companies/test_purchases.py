@@ -24,6 +24,7 @@ from coopnode.sales.orders.operations import load_order
 from coopnode.sales.rfqs.rpc_schemas import SendRfq
 from coopnode.storage.tables.companies import CompanyRole, CompanyUserRow, PurchaseStatus
 from tests.support.companies import ADDRESS
+from tests.support.notifications import list_queued_emails
 from tests.support.rpc import rpc
 from tests.unit.accounts.companies.company_environment import (
     ABE,
@@ -95,7 +96,7 @@ def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironm
     env.decide(ABE, request)
     (row,) = env.call(lambda tx, _context: tx.orders.list_by_cart(request.cart_id))
     assert row.status == "quoted"
-    emails = env.call(lambda tx, _context: tx.companies.list_emails())
+    emails = env.call(lambda tx, _context: list_queued_emails(tx))
     assert sorted(email.address for email in emails if "other prices" in email.text) == [ABE, ADMIN]
     order = env.call(lambda tx, context: load_order(MessageBox(tx, context), row.thread_id))
     assert order.quote_id is not None
@@ -108,7 +109,7 @@ def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironm
     env.act(purchases.accept_change, env.user_ids[ABE], request.number, *event)
     (sale,) = env.list_sales()
     assert (sale["status"], sale["total"]["minor"], sale["purchase_order_number"]) == ("accepted", 1_500, "PO-00001")
-    assert env.call(lambda tx, _context: tx.companies.list_emails()) == emails
+    assert env.call(lambda tx, _context: list_queued_emails(tx)) == emails
 
 
 def request_quote(env: CompanyEnvironment, email: str, token: str) -> tuple[Any, ...]:

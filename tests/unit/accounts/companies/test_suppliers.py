@@ -19,6 +19,7 @@ from coopnode.sales.customers import views
 from coopnode.sales.customers.rpc_schemas import AddPrepaidCredit, GetCustomer, IssueMonthlyInvoice
 from coopnode.storage import Transaction
 from tests.support.companies import ADDRESS, get_user
+from tests.support.notifications import list_queued_emails
 from tests.support.rpc import rpc
 from tests.unit.accounts.companies.company_environment import (
     ADMIN,
@@ -54,7 +55,7 @@ def buy(env: CompanyEnvironment, quantity: int, **fields: Any) -> Any:
 
 
 def test_administrator_applies_and_is_told_of_the_decision(env: CompanyEnvironment) -> None:
-    emails = env.call(lambda tx, _: tx.companies.list_emails())
+    emails = env.call(lambda tx, _: list_queued_emails(tx))
     assert sorted((email.address, email.subject) for email in emails) == [
         (ADMIN, "Your application for a trade account has been sent to anna."),
         (ADMIN, "anna has approved your trade account."),

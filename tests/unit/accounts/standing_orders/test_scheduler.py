@@ -27,13 +27,13 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node import periodic_tasks
-from coopnode.node.notifications import orders as order_notices
 from coopnode.node.registry import get_job_kind
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage.tables.companies import PurchaseStatus
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.companies import get_user
+from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
 from tests.unit.accounts.companies.company_environment import (
     ABE,
@@ -78,10 +78,7 @@ class Site:
         """Run the scheduler, and return the notices that go out as (recipient, subject, text)."""
         set_time(self.shop, moment)
         asyncio.run(periodic_tasks.run_standing_orders(cast("Any", self)))
-        channel = DeliveryChannel.EMAIL
-        emails = self.company.call(order_notices.get_due_notifications, "https://bert.example", channel)
-        for email in emails:
-            self.company.call(order_notices.mark_sent, email.notification_id, channel)
+        emails = self.company.call(take_due_emails, "https://bert.example", DeliveryChannel.EMAIL)
         return [
             (email.recipient.address if email.recipient else "", email.subject, email.body["text"])
             for email in emails

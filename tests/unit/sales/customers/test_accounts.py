@@ -15,7 +15,6 @@ from nacl.signing import SigningKey
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.node.notifications import orders as order_notifications
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.estimate import estimate_cart
 from coopnode.sales.cart.models import CartItem, ShoppingCart
@@ -34,6 +33,7 @@ from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.trade_accounts import TradeAccountRow
+from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.sales.customers.trade_environment import export_accounting, get_balances, set_terms
 from tests.unit.sales.order_environment import CUSTOMER, INVOICE_SETTINGS, OrderEnvironment, create_environment
@@ -48,7 +48,7 @@ def list_statuses(env: OrderEnvironment, name: str, request: Any = ListSuppliers
 
 def list_emails(env: OrderEnvironment, name: str) -> list[str]:
     context = env.net[name].context
-    due = context.database.read(order_notifications.get_due_notifications, context, "", DeliveryChannel.EMAIL)
+    due = context.database.read(get_due_notifications, context, "", DeliveryChannel.EMAIL)
     return [email.subject for email in due]
 
 

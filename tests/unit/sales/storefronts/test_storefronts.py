@@ -14,7 +14,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.node.notifications import orders
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
@@ -45,6 +44,7 @@ from coopnode.sales.storefronts.rpc_schemas import (
 )
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.sales.order_environment import FLOUR
@@ -466,8 +466,7 @@ def test_license_requests_and_declines_trigger_notifications(storefront_env: Sto
     def get_notified_events(name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL) -> list[str]:
         context = storefront_env.net[name].context
         return [
-            item.body["event"]
-            for item in context.database.read(orders.get_due_notifications, context, "https://x", channel)
+            item.body["event"] for item in context.database.read(get_due_notifications, context, "https://x", channel)
         ]
 
     storefront_env.post.execute("bert", rpc(RequestLicense), member="anna", text="Your flour?")

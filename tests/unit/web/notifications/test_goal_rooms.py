@@ -16,10 +16,11 @@ import pytest
 from coopnode.goal_rooms import guest_links
 from coopnode.goal_rooms.notifications import RoomNotificationKind
 from coopnode.goal_rooms.rpc_schemas import MarkRoomSeen, RemoveRoom
-from coopnode.node.notifications import goal_rooms, orders, scheduler
+from coopnode.node.notifications import goal_rooms, scheduler
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailSubscription
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment, create_guest_room
@@ -60,7 +61,7 @@ def due_notifications(
     room_env: RoomEnvironment, name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL
 ) -> list[Any]:
     context = room_env.net[name].context
-    return context.database.read(orders.get_due_notifications, context, "https://x", channel)
+    return context.database.read(get_due_notifications, context, "https://x", channel)
 
 
 async def test_member_is_notified_once_per_channel(
@@ -172,7 +173,7 @@ def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None
     assert len(due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)) == 1
     room_coop.perform("bakery", room, "close", {"result": "reached", "reason": "done"})
     room_coop.net.run_operation("solar", rpc(RemoveRoom), room=room)
-    assert {message.is_obsolete for message in due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)} == {True}
+    assert due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK) == []
 
 
 @pytest.mark.parametrize("kind", list(RoomNotificationKind))
@@ -199,4 +200,4 @@ def test_flood_of_guest_rooms_sends_a_limited_number_of_emails(room_coop: RoomEn
     context.database.write(
         lambda tx: tx.notifications.add(b"order", "seller", "place_order", context.env.now_ms(), frozenset({email}))
     )
-    assert context.database.read(lambda tx: tx.notifications.list_undelivered(email, 0))[0].thread_id == b"order"
+    assert len(context.database.read(lambda tx: tx.jobs.list_due_destinations(0))) == 2, "a new order does not queue up"

@@ -25,7 +25,6 @@ from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.storage.tables.email_subscriptions import EmailConsent
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -126,19 +125,14 @@ async def test_seller_is_notified_once_per_channel(
 
 
 @pytest.mark.parametrize("turns", range(6))
-async def test_scheduler_can_be_cancelled_during_smtp_reply(
-    market: OrderEnvironment, smtp: FakeSmtpServer, turns: int
-) -> None:
+async def test_node_can_stop_during_smtp_reply(market: OrderEnvironment, smtp: FakeSmtpServer, turns: int) -> None:
     configure(market, "anna", **mail_settings(smtp))
     market.buy()
-    async with serve_member(market.net, "anna") as node:
-        task = asyncio.create_task(scheduler.run_notification_scheduler(node.node, poll_interval_s=0.01))
+    async with serve_member(market.net, "anna"):
         await smtp.has_mail.wait()
         for _ in range(turns):
             await asyncio.sleep(0)
-        task.cancel()
-        await wait_until(task.done)
-    assert task.cancelled()
+    assert not [task for task in asyncio.all_tasks() if task.get_name().startswith("job")]
 
 
 async def test_temporarily_rejected_email_is_retried(
@@ -146,13 +140,15 @@ async def test_temporarily_rejected_email_is_retried(
 ) -> None:
     smtp.replies = ["451 later", "250 OK"]
     configure(market, "anna", **mail_settings(smtp))
-    market.buy()
     with caplog.at_level(logging.DEBUG):
         async with running_notifier(market) as node:
+            await let_scheduler_run(node)
+            market.buy()
             await wait_until(lambda: not smtp.replies[1:])
             await let_scheduler_run(node)
             assert not smtp.received
             market.net.clock.tick(minutes=1.1)
+            node.node.jobs.wake()
             await wait_until(lambda: len(smtp.received) == 1)
     log_text = " ".join(record.getMessage() for record in caplog.records if record.name.startswith("coopnode"))
     assert "451" in log_text
@@ -222,28 +218,6 @@ async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnviron
     assert email_message["To"] == "dora@example.org"
     assert f"{url}/order/28-signs" in email_message.get_content()
     assert "Bestellung" in email_message["Subject"]
-
-
-def test_opt_in_emails_are_limited_per_address_and_day(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
-    configure(market, "bert", **mail_settings(smtp))
-    share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), None)
-
-    def order(number: int, email: str) -> EmailConsent:
-        link = f"{number}"
-        market.net.clock.tick()
-        market.post.execute(
-            "bert", checkout.check_out, access_token=link, drafts=[share], customer={"email": email}, destination={}
-        )
-        context = market.net["bert"].context
-        return context.database.read(lambda tx: tx.email_subscriptions.get_consent(checkout.hash_access_token(link)))
-
-    states = [order(number, email) for number, email in enumerate(["a@b.example", "A+x@b.example", "a@b.example"])]
-    assert states == [EmailConsent.PENDING] * 3
-    assert order(3, "a+y@b.example") is EmailConsent.NONE
-    assert order(4, "c@b.example") is EmailConsent.PENDING
-    assert order(5, "a@b.example, c@b.example") is EmailConsent.NONE
-    market.net.clock.tick(minutes=24 * 60 + 1)
-    assert order(6, "a@b.example") is EmailConsent.PENDING
 
 
 @pytest.mark.parametrize(

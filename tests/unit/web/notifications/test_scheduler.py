@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from coopnode.node.notifications import scheduler
-from coopnode.node.notifications.channels import get_configured_channels
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.members import InMemoryCoop
 from tests.support.voting import cast_ballots, open_poll
@@ -37,17 +36,18 @@ async def running_reminders(net: InMemoryCoop, url: str) -> AsyncIterator[Runnin
 
 
 async def let_scheduler_run(node: RunningNode) -> None:
-    """Wait until the scheduler has made a whole new pass over all sources on each channel."""
-    send_due, finished = scheduler._send_due, set()
+    """Wait until the scheduler has made a whole new pass over all sources on each channel, and its jobs have run."""
+    queue_due, finished = scheduler._queue_due, set()
 
     async def record_pass(*arguments: Any) -> None:
-        await send_due(*arguments)
-        finished.add(asyncio.current_task())
+        await queue_due(*arguments)
+        finished.add(arguments)
 
-    task_count = (6 if node.node.context.config.smtp_server else 4) * len(get_configured_channels(node.node))
+    task_count = 6 if node.node.context.config.smtp_server else 3
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(scheduler, "_send_due", record_pass)
+        patch.setattr(scheduler, "_queue_due", record_pass)
         await wait_until(lambda: len(finished) == task_count)
+    await node.node.jobs.run_due()
 
 
 async def test_reminders_are_sent_at_open_and_a_day_before_close(

@@ -1,0 +1,103 @@
+"""The jobs that send notifications. All email to anyone but the operator leaves through `_send_email`."""
+
+from __future__ import annotations
+
+from coopnode.common import i18n
+from coopnode.common.i18n import Message
+from coopnode.common.lazy_imports import lazy_imports
+from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.jobs import JobHost, JobKind, JobResult
+from coopnode.node.notifications import guest_email
+from coopnode.node.notifications.channels import (
+    ALERT_JOB,
+    EmailChannel,
+    NotificationDeliveryError,
+    OutgoingNotification,
+    publish_webhook,
+)
+from coopnode.sales.guests import email_quotas, emails
+from coopnode.sales.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB
+from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
+from coopnode.storage.tables.notifications import DeliveryChannel, decode_notification
+
+with lazy_imports():
+    from coopnode.node.notifications import orders, sign_in_links
+
+RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
+"""About three days."""
+QUOTA_RETRY_MS, MAX_QUOTA_WAIT_MS = 10 * 60_000, 3 * DAY_MS
+SELLER_POLL_MS = 500
+MAX_SMTP_CONNECTIONS = 8
+"""Per destination, and reached only while the server stalls."""
+
+
+def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | None:
+    """Return what a job sends, or None if that no longer applies, as after an erasure or without consent."""
+    with i18n.use_locale(context.config.language):
+        if job.kind == SIGN_IN_EMAIL_JOB:
+            return sign_in_links.build_email(tx, context, bytes.fromhex(job.key), url)
+        if job.kind != EMAIL_JOB:
+            return orders.build_notification(tx, context, decode_notification(job), url)
+    email = emails.decode_email(job)
+    text = f"{email.text}\n\n{url}{email.path}" if email.path else email.text
+    notification = OutgoingNotification(job.key, {"text": text}, email.subject)
+    if email.address is None:
+        return notification
+    with i18n.use_locale(email.language):
+        if email.purpose is None:
+            return guest_email.address_to_user(tx, context, notification, email.address, url)
+        return guest_email.address_unconfirmed(context, notification, email.address, url, email.purpose, email.sender)
+
+
+def prepare_email(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | JobResult:
+    """Return a job's email, or its result if there is nothing to send now."""
+    if job.kind == DeliveryChannel.EMAIL and orders.is_waiting_for_sellers(tx, context, decode_notification(job)):
+        return JobResult(next_ms=context.env.now_ms() + SELLER_POLL_MS, is_skipped=True)
+    return build_notification(tx, context, job, url) or JobResult()
+
+
+def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: OutgoingNotification) -> JobResult | None:
+    """Count an email to an unconfirmed address. Returns the job's result if it may not be sent now."""
+    recipient, now_ms = email.recipient, context.env.now_ms()
+    if recipient is None or recipient.purpose is None:
+        return None
+    if tx.email_subscriptions.is_blocked(email_quotas.hash_address(context, recipient.address), now_ms):
+        return JobResult()
+    if email_quotas.claim(tx, context, recipient.purpose, recipient.address, recipient.sender, job.job_id):
+        return None
+    if now_ms - job.created_ms < MAX_QUOTA_WAIT_MS:
+        return JobResult(next_ms=now_ms + QUOTA_RETRY_MS, is_skipped=True)
+    return JobResult(Message("The limit on email to unconfirmed addresses has been reached."), is_final=True)
+
+
+async def _send_email(host: JobHost, job: JobRow) -> JobResult | None:
+    email = await host.read(prepare_email, host.context, job, _get_site_url(host))
+    if isinstance(email, JobResult):
+        return email
+    if refusal := await host.write(apply_quotas, host.context, job, email):
+        return refusal
+    try:
+        await EmailChannel(host.context).send(email)
+    except NotificationDeliveryError as error:
+        return JobResult(error.message, is_final=error.is_permanent)
+    return None
+
+
+async def _send_webhook(host: JobHost, job: JobRow) -> None:
+    if notification := await host.read(build_notification, host.context, job, _get_site_url(host)):
+        await host.write(publish_webhook, host.context, notification)
+
+
+def _get_site_url(host: JobHost) -> str:
+    return host.context.config.public_url.rstrip("/") or host.url
+
+
+JOB_KINDS = (
+    ALERT_JOB,
+    JobKind(DeliveryChannel.WEBHOOK, Message("Notification"), _send_webhook, RETRY_DELAYS_S),
+    *(
+        JobKind(name, Message("Email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS)
+        for name in (EMAIL_JOB, SIGN_IN_EMAIL_JOB, DeliveryChannel.EMAIL)
+    ),
+)

@@ -1,0 +1,53 @@
+"""Queue an email whose text is already known. One that is built from an order when it is sent is a notification."""
+
+from __future__ import annotations
+
+import msgspec
+
+from coopnode.core.context import NodeContext
+from coopnode.sales.guests.email_quotas import EmailPurpose
+from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
+
+EMAIL_JOB, SIGN_IN_EMAIL_JOB = "email", "sign_in_email"
+
+
+class QueuedEmail(msgspec.Struct, frozen=True):
+    """An email with its subject and text in the recipient's language."""
+
+    address: str | None
+    """None for the operator."""
+    language: str
+    subject: str
+    text: str
+    path: str = ""
+    """A page of this site to link to after the text."""
+    purpose: EmailPurpose | None = None
+    """The quotas that apply. None for an email that the holder of an account expects."""
+    sender: str = ""
+    """Whose quota it counts toward: a member ID in hex, or a keyed hash."""
+
+
+def queue_email(
+    tx: Transaction, context: NodeContext, email: QueuedEmail, *, key: str = "", thread_id: bytes = b""
+) -> None:
+    """Queue an email, unless this node sends none or one with the same *key* is waiting.
+
+    If it is unsent, it is erased with its address, or with the messages of the order *thread_id*.
+    """
+    if context.config.smtp_server:
+        key, payload = key or context.env.random_bytes(16).hex(), msgspec.json.encode(email)
+        tx.jobs.add(JobRow(EMAIL_JOB, key, context.env.now_ms(), payload, email.purpose or "", subject_id=thread_id))
+
+
+def decode_email(job: JobRow) -> QueuedEmail:
+    """Return the email of a job."""
+    return msgspec.json.decode(job.payload, type=QueuedEmail)
+
+
+def erase_emails(tx: Transaction, address: str) -> None:
+    """Delete the unsent emails that go to a lowercase address or mention it."""
+    for job in tx.jobs.list_latest(tx.jobs.count(kind=EMAIL_JOB), kind=EMAIL_JOB):
+        email = decode_email(job)
+        if address in f"{email.address} {email.text}".lower().split():
+            tx.jobs.delete(job_id=job.job_id)
