@@ -9,6 +9,9 @@ from typing import Any
 
 from coopnode.protocol.limits import MAX_SKU_BYTES
 
+MAX_JSON_VALUES = 3_000_000
+_MAX_NATIVE_JSON_CHARS = 512 * 1024
+"""The C parser holds the GIL until it is done, so longer texts go to the slower one written in Python."""
 CSV_FORMULA = re.compile(r"'*[=+\-@\t\r＝＋－＠]")
 
 
@@ -26,9 +29,31 @@ def slugify(*parts: str) -> str:
     return slug.encode()[: MAX_SKU_BYTES - 13].decode(errors="ignore").rstrip("-") + "-" + digest
 
 
-def parse_json(text: str | bytes) -> Any:
-    """Parse JSON. Raises ValueError (also for lone surrogates, which records cannot hold) or RecursionError."""
-    value = json.loads(text)
-    if isinstance(text, bytes) or "\\u" in text:
-        json.dumps(value, ensure_ascii=False).encode()
+def load_json(data: str | bytes, max_values: int = MAX_JSON_VALUES) -> Any:
+    """Parse untrusted JSON without keeping other threads waiting. Raises ValueError or RecursionError.
+
+    The values are counted beforehand by their commas and brackets, including those in strings.
+    """
+    text = data if isinstance(data, str) else data.decode(json.detect_encoding(data))
+    starts = range(0, len(text), _MAX_NATIVE_JSON_CHARS)
+    if sum(text.count(char, start, start + starts.step) for start in starts for char in ",[{") > max_values:
+        raise ValueError("too many JSON values")
+    decoder: Any = json.JSONDecoder()
+    if len(starts) > 1:
+        decoder.scan_once = json.scanner.py_make_scanner(decoder)  # type: ignore[attr-defined]
+    return decoder.decode(text)
+
+
+def parse_json(data: str | bytes, max_values: int = MAX_JSON_VALUES) -> Any:
+    """Like `load_json`, but also raise ValueError for lone surrogates, which records cannot hold."""
+    text = data if isinstance(data, str) else data.decode(json.detect_encoding(data))
+    value = load_json(text, max_values)
+    if "\\ud" in text or "\\uD" in text:
+        pending = [value]
+        while pending:
+            item = pending.pop()
+            if isinstance(item, str):
+                item.encode()
+            elif isinstance(item, (list, dict)):
+                pending += [*item, *item.values()] if isinstance(item, dict) else item
     return value

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 from decimal import Decimal
-from xml.etree.ElementTree import Element, TreeBuilder
-from xml.parsers import expat
+from xml.etree.ElementTree import Element
 
 import msgspec
 
+from coopnode.common.xml import XmlEntityError, XmlLimitError, XmlSyntaxError, parse_tree
 from coopnode.integrations.punchout.models import (
     Credential,
     Envelope,
@@ -24,7 +24,7 @@ from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.sales.schemas import PostalAddress
 
 MAX_DOCUMENT_BYTES = 4 * 1024 * 1024
-MAX_DEPTH, MAX_ELEMENTS, MAX_TEXT_CHARS = 50, 100_000, 2_000
+MAX_NODES, MAX_TEXT_CHARS = 150_000, 2_000
 MAX_ITEMS = 2 * MAX_ORDER_LINES
 """Leaves room for deposits and shipping."""
 _NUMBER = re.compile(r"([0-9]{1,12}|[1-9][0-9]{0,2}(,[0-9]{3}){1,3}(?=\.))(\.[0-9]{1,12})?")
@@ -33,31 +33,16 @@ _NUMBER = re.compile(r"([0-9]{1,12}|[1-9][0-9]{0,2}(,[0-9]{3}){1,3}(?=\.))(\.[0-
 
 def parse_document(data: bytes) -> Element:
     """Return the root of a cXML document. The DTD is never loaded, and declarations of any kind are refused."""
-    builder, parser, depth, count = TreeBuilder(), expat.ParserCreate(), 0, 0
-
-    def refuse_entities(*_args: object) -> None:
-        raise PunchOutError(406, "XML entities and internal DTD subsets are not accepted. Send the document without.")
-
-    def start(name: str, attributes: dict[str, str]) -> None:
-        nonlocal depth, count
-        depth, count = depth + 1, count + 1
-        if depth > MAX_DEPTH or count > MAX_ELEMENTS:
-            raise PunchOutError(406, "The document has too many elements, or they are nested too deeply.")
-        builder.start(name, attributes)
-
-    def end(name: str) -> None:
-        nonlocal depth
-        depth -= 1
-        builder.end(name)
-
-    parser.StartDoctypeDeclHandler = lambda _name, _system, _public, subset: refuse_entities() if subset else None
-    parser.SkippedEntityHandler = refuse_entities
-    parser.StartElementHandler, parser.EndElementHandler, parser.CharacterDataHandler = start, end, builder.data
     try:
-        parser.Parse(data.lstrip(), True)
-    except (expat.ExpatError, LookupError, ValueError) as error:
+        root = parse_tree(data, MAX_NODES)
+    except XmlEntityError:
+        raise PunchOutError(
+            406, "XML entities and internal DTD subsets are not accepted. Send the document without."
+        ) from None
+    except XmlLimitError:
+        raise PunchOutError(406, "The document has too many elements, or they are nested too deeply.") from None
+    except XmlSyntaxError as error:
         raise PunchOutError(406, f"The document is not well-formed XML: {error}.") from error
-    root = builder.close()
     if root.tag != "cXML":
         raise PunchOutError(406, "The root element must be cXML.")
     return root
@@ -107,11 +92,12 @@ def read_order(request: Element, envelope: Envelope) -> PurchaseOrder:
         raise PunchOutError(400, "Two lines have the same lineNumber.")
     if any(place.find("Address/PostalAddress") is None for place in request.iterfind("*/ShipTo")):
         raise PunchOutError(400, "ShipTo needs a PostalAddress. An addressID or a name is not enough.")
-    addresses = {_read_address(line) or _read_address(header) for line in request.findall("ItemOut")}
+    line_addresses = set(map(_read_address, request.findall("ItemOut")))
+    addresses = {address or _read_address(header) for address in line_addresses}
     if len(addresses) > 1:
         raise PunchOutError(450, "The lines have different ShipTo addresses. Send one order for each address.")
     shipping = _parse_number(_get_text(header, "Shipping/Money") or "0", "Shipping")
-    if shipping and any(item.currency != _require(header, "Shipping/Money").get("currency") for item in items):
+    if shipping and {item.currency for item in items} - {_require(header, "Shipping/Money").get("currency")}:
         raise PunchOutError(400, "Shipping and every line's UnitPrice must be in the same currency.")
     segments = request.findall("ItemOut/Distribution/Accounting/*[@id]")
     return PurchaseOrder(

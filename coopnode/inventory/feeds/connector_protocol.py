@@ -7,7 +7,6 @@ performs the I/O.
 
 from __future__ import annotations
 
-import json
 import logging
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass, field
@@ -18,6 +17,7 @@ from typing import Any, TypeAlias
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.text import load_json
 from coopnode.inventory.importers.reader import RowResult
 
 log = logging.getLogger(__name__)
@@ -85,7 +85,7 @@ class FeedResponse:
     def json(self) -> Any:
         """Decode the body. Raises FeedSourceError if it is not JSON, for example a login page."""
         try:
-            return json.loads(self.body)
+            return load_json(self.body)
         except (ValueError, RecursionError) as error:
             raise FeedSourceError("The shop did not return the expected data. Check its URL.") from error
 

@@ -130,7 +130,7 @@ async def _sync_shop(
     validator = ShopProductValidator(report, {} if checkpoint is None else checkpoint.errors, now_ms)
 
     async def save_batch(batch: ProductBatch) -> None:
-        await asyncio.to_thread(_append, file, list(validator.validate_batch(batch)))
+        await asyncio.to_thread(lambda: _append(file, list(validator.validate_batch(batch))))
         client.check_file_size(file)
 
     file.write_bytes(b"")

@@ -70,10 +70,9 @@ class FeedHttpClient:
         """
         response: FeedResponse | None = None
         for _ in range(MAX_STEPS):
-            try:
-                step = steps.send(response)
-            except StopIteration as stop:
-                return str(stop.value)
+            step = await asyncio.to_thread(_advance_connector, steps, response)  # parses the response
+            if isinstance(step, str):
+                return step
             response = None
             if isinstance(step, FeedRequest):
                 response = await self.send_request(step, allow_private=allow_private)
@@ -136,6 +135,16 @@ class FeedHttpClient:
                 else open_client(AddressPolicy(kinds, strict=False))
             )
         return self._sessions[kinds]
+
+
+def _advance_connector(
+    steps: ConnectorSteps, response: FeedResponse | None
+) -> FeedRequest | FeedDelay | ProductBatch | str:
+    """Return a connector's next step, or its result."""
+    try:
+        return steps.send(response)
+    except StopIteration as stop:
+        return str(stop.value)
 
 
 async def _send_once(

@@ -10,12 +10,13 @@ import re
 from collections.abc import Iterator
 from datetime import date
 from decimal import Decimal
-from xml.etree.ElementTree import Element, TreeBuilder
-from xml.parsers import expat
+from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError, truncate_input
+from coopnode.common.xml import XmlEntityError, XmlLimitError, XmlSyntaxError, parse_tree
 from coopnode.sales.bank.models import BankStatement, StatementEntry, join_texts, to_minor
 
+MAX_NODES = 1_000_000
 _AMOUNT = re.compile(r"\+?(?:[0-9]{1,18}(?:\.[0-9]{0,8})?|\.[0-9]{1,8})")
 _DETAIL_AMOUNT_PATHS = ("Amt", "AmtDtls/TxAmt/Amt", "AmtDtls/CntrValAmt/Amt", "AmtDtls/InstdAmt/Amt")
 _TEXT_PATHS = (
@@ -39,24 +40,14 @@ def read_camt(data: bytes) -> list[BankStatement]:
 
 
 def _parse_xml(data: bytes) -> Element:
-    """Parse XML without namespaces. Refusing a DOCTYPE rules out entity expansion and external entities."""
-
-    def reject_doctype(*_: object) -> None:
-        raise ParseError("it contains a DOCTYPE, which is a security risk")
-
-    builder, parser = TreeBuilder(), expat.ParserCreate(namespace_separator=" ")
-    parser.buffer_text = True
-    parser.StartDoctypeDeclHandler = reject_doctype
-    parser.StartElementHandler = lambda name, attributes: builder.start(name.rpartition(" ")[2], attributes)
-    parser.EndElementHandler = lambda name: builder.end(name.rpartition(" ")[2])
-    parser.CharacterDataHandler = builder.data
     try:
-        parser.Parse(data.lstrip(), True)
-    except ParseError:
-        raise
-    except (expat.ExpatError, LookupError, ValueError) as error:  # the latter two for unsupported encodings
-        raise ParseError("its XML is damaged in line {line}", line=parser.ErrorLineNumber) from error
-    return builder.close()
+        return parse_tree(data, MAX_NODES)
+    except XmlEntityError:
+        raise ParseError("it contains a DOCTYPE, which is a security risk") from None
+    except XmlLimitError:
+        raise ParseError("its XML has too many elements, or they are nested too deeply") from None
+    except XmlSyntaxError as error:
+        raise ParseError("its XML is damaged in line {line}", line=error.line) from error
 
 
 def _read_statement(statement: Element) -> BankStatement:

@@ -12,9 +12,11 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from typing import Any
+from itertools import islice
+from typing import Any, TypeVar
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.text import parse_json
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, encode_decimal
@@ -26,6 +28,7 @@ MAX_ITEM_QUANTITY = 100_000
 """Largest quantity of one cart item. Larger orders should be arranged with the seller."""
 _MAX_DECOMPRESSED_BYTES = 500_000
 _MAX_LOCATION_CHARS = 100
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,14 +108,14 @@ class ShoppingCart:
         referrals = {} if referrer is None else {item.seller: referrer for item in items}
         return replace(
             self,
-            items=tuple(map(_validate_item, _check_item_count(merged.values()))),
+            items=tuple(map(_validate_item, check_item_count(merged.values()))),
             shipping_methods={**self.shipping_methods, **(shipping_methods or {})},
             referrals={**self.referrals, **referrals},
         )
 
     def with_items(self, items: Iterable[CartItem]) -> ShoppingCart:
         """Return a cart with exactly these items, dropping those with quantity 0. Raises InvalidInputError."""
-        return replace(self, items=tuple(_validate_item(item) for item in _check_item_count(items) if item.quantity))
+        return replace(self, items=tuple(_validate_item(item) for item in check_item_count(items) if item.quantity))
 
     def remove_items(self, keys: Iterable[tuple[bytes, str]]) -> ShoppingCart:
         """Return a cart without the given listings."""
@@ -145,25 +148,28 @@ def encode_cart(cart: ShoppingCart) -> str:
         ensure_ascii=False,
         separators=(",", ":"),
     )
-    return urlsafe_b64encode(zlib.compress(payload.encode(), 9)).rstrip(b"=").decode()
+    return urlsafe_b64encode(zlib.compress(payload.encode())).rstrip(b"=").decode()
 
 
 def decode_cart(text: str) -> ShoppingCart:
     """Decode a cart from its cookie value. Corrupt or incompatible input gives an empty cart."""
     try:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
-        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals, region, postcode = json.loads(
-            zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES)
+        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals, region, postcode = parse_json(
+            zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES), max_values=20 * MAX_CART_ITEMS
         )
-        items = [
+        items = (
             CartItem(bytes.fromhex(seller), sku, Decimal(quantity) if type(quantity) is str else quantity)
             for seller, rows in items_by_seller.items()
             for sku, quantity in rows
-        ]
-        methods = {bytes.fromhex(seller): str(method)[:MAX_NAME_BYTES] for seller, method in shipping_methods.items()}
+        )
+        methods = {
+            bytes.fromhex(seller): str(method)[:MAX_NAME_BYTES]
+            for seller, method in check_item_count(shipping_methods.items())
+        }
         referrals = {
             bytes.fromhex(seller): referral
-            for seller, text in raw_referrals.items()
+            for seller, text in check_item_count(raw_referrals.items())
             if (referral := parse_referral(text)) is not None
         }
         return ShoppingCart(
@@ -180,8 +186,9 @@ def decode_cart(text: str) -> ShoppingCart:
         return ShoppingCart()
 
 
-def _check_item_count(items: Iterable[CartItem]) -> list[CartItem]:
-    result = list(items)
+def check_item_count(items: Iterable[T]) -> list[T]:
+    """Return a cart's items as a list. Raises InvalidInputError as soon as there are too many."""
+    result = list(islice(items, MAX_CART_ITEMS + 1))
     if len(result) > MAX_CART_ITEMS:
         raise InvalidInputError("Your cart is full. Check out before adding more items.", code="cart_full")
     return result
