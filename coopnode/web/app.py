@@ -47,6 +47,9 @@ from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
+from coopnode.web.request_bodies import (
+    MAX_BODY_BYTES,
+)
 from coopnode.web.services.container import WebServices
 from coopnode.web.shutdown import (
     SHUTDOWN_KEY,
@@ -118,9 +121,7 @@ def create_app(
 
 
 def _create_base_app(middlewares: list[Middleware], readiness: ReadinessChecker) -> web.Application:
-    app = web.Application(
-        client_max_size=responses.MAX_BODY_BYTES, client_max_fields=responses.MAX_FORM_FIELDS, middlewares=middlewares
-    )
+    app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=middlewares)
     app.on_response_prepare.append(responses.add_security_headers)
     app.on_response_prepare.append(release_slot_on_prepare)
     app.on_response_prepare.append(close_if_shutting_down)

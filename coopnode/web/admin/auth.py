@@ -32,6 +32,10 @@ from coopnode.web.middleware.admin_sessions import UserSession
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
+from coopnode.web.request_bodies import (
+    MAX_BODY_BYTES,
+    read_posted_form,
+)
 
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
@@ -92,7 +96,7 @@ class AdminAuth:
         permission: Permission,
         *,
         fresh: bool = False,
-        max_bytes: int | None = None,
+        max_bytes: int = MAX_BODY_BYTES,
     ) -> web.RouteDef:
         """Return a POST route that requires *permission* and a valid CSRF token, and that writes the audit log.
 
@@ -101,8 +105,7 @@ class AdminAuth:
 
         async def handle(request: web.Request) -> web.StreamResponse:
             current = await self.require_login(request)
-            if max_bytes is not None and current.can(permission):
-                request = request.clone(client_max_size=max_bytes)
+            await read_posted_form(request, max_bytes if current.can(permission) else MAX_BODY_BYTES, is_staff=True)
             form = await read_form(request)
             # Checked again because a client can hold back the body until its user has been removed.
             request[_STATE_KEY] = _AdminRequest(await self.require_login(request))
@@ -440,11 +443,7 @@ def get_flash_message(key: str) -> str:
 
 async def read_form(request: web.Request) -> Form:
     """Return the form's text fields. Repeated fields are joined with newlines."""
-    form: dict[str, str] = {}
-    for name, value in (await request.post()).items():
-        if isinstance(value, str):
-            form[name] = f"{form[name]}\n{value}" if name in form else value
-    return form
+    return {name: "\n".join(values) for name, values in (await read_posted_form(request)).texts.items()}
 
 
 def _get_tenant_name(config: NodeConfig) -> str:

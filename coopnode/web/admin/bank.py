@@ -32,6 +32,9 @@ from coopnode.sales.bank.rpc_schemas import (
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.goal_room_forms import download_response
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 
 PATH = "/admin/bank"
 _MAX_FORM_BYTES = 2 * MAX_FILE_BYTES
@@ -121,7 +124,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 async def _read_upload(request: web.Request, form: Form) -> bytes:
-    file = (await request.post()).get("file")
+    file = (await read_posted_form(request)).get_file("file")
     if isinstance(file, web.FileField):
         with file.file:
             return await asyncio.to_thread(file.file.read)

@@ -21,6 +21,9 @@ from coopnode.sales.storefronts.rpc_schemas import ListStorefronts, SetStorefron
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 
 MAX_UPLOAD_BYTES = MAX_IMAGE_BYTES + MB
 """Size limit of a form with one image."""
@@ -40,7 +43,7 @@ class ImageUploader:
 
     async def store_form_file(self, request: web.Request) -> bytes | None:
         """Like `store`, for the form field `file`. Returns None if no file was chosen."""
-        upload = (await request.post()).get("file")
+        upload = (await read_posted_form(request)).get_file("file")
         if not isinstance(upload, web.FileField):
             return None
         with upload.file:

@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
-import aiohttp
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
@@ -29,9 +28,13 @@ from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
 from coopnode.inventory.rpc_schemas import GetLastImport
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import csrf
+from coopnode.web.request_bodies import (
+    MAX_FORM_FIELDS,
+    MultipartBody,
+)
 
 MAX_FILE_BYTES = 100 * 1024 * 1024
-_CHUNK_BYTES = 256 * 1024
+
 _MAX_FIELD_BYTES = 200
 _UPLOAD_TIMEOUT_S = 15 * 60
 """Limits how long one upload can block others."""
@@ -202,11 +205,10 @@ async def _receive_upload(request: web.Request, session_token: str, upload_dir: 
     file: Path | None = None
     if not request.content_type.startswith("multipart/"):
         raise InvalidInputError("Choose a file first.")
-    async for part in await request.multipart():
-        if not isinstance(part, aiohttp.BodyPartReader):
-            continue
+    body = MultipartBody(request, 2 * MAX_FILE_BYTES, MAX_FORM_FIELDS)
+    while (part := await body.next_part()) is not None:
         if part.name != "file":
-            form[part.name or ""] = (await part.read_chunk(_MAX_FIELD_BYTES)).decode(errors="replace")
+            form[part.name or ""] = (await body.read_part(_MAX_FIELD_BYTES)).decode(errors="replace")
             continue
         csrf.check_csrf_token(session_token, form)
         if not part.filename:
@@ -215,7 +217,7 @@ async def _receive_upload(request: web.Request, session_token: str, upload_dir: 
         file = upload_dir / (Path(part.filename.replace("\\", "/")).name[:100] or "stock.csv")
         size = 0
         with file.open("wb") as output:
-            while data := await part.read_chunk(_CHUNK_BYTES):
+            while data := await body.read_chunk():
                 size += len(data)
                 if size > MAX_FILE_BYTES:
                     raise InvalidInputError("This file is too large to upload. Import it with `coopnode stock import`.")

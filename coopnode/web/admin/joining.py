@@ -24,6 +24,9 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 
 PATH = "/admin/coop"
 
@@ -44,7 +47,7 @@ def parse_name(form: Form, field: str) -> str:
 
 async def read_invitation(request: web.Request, form: Form) -> str:
     """Return the pasted invitation, or the one in an uploaded image of its QR code. Raises InvalidInputError."""
-    upload = (await request.post()).get("qr")
+    upload = (await read_posted_form(request)).get_file("qr")
     if isinstance(upload, web.FileField):
         try:
             with upload.file:

@@ -15,6 +15,9 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.regions import list_countries
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 
 PATH = "/admin/places"
 
@@ -34,7 +37,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def import_places(request: web.Request, _: Form) -> web.StreamResponse:
         """Import an uploaded GeoNames file."""
-        file = (await request.post()).get("file")
+        file = (await read_posted_form(request)).get_file("file")
         try:
             if not isinstance(file, web.FileField):
                 raise InvalidInputError("Choose a file first.")

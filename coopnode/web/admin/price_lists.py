@@ -25,6 +25,9 @@ from coopnode.sales.price_lists.rpc_schemas import (
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.goal_room_forms import download_response
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.services.uploads import read_upload
 
 PATH = "/admin/price-lists"
@@ -86,7 +89,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create a list from an uploaded file, or an empty one."""
         name, customers = " ".join(form.get("name", "").split()), form.get("customers", "").split()
         try:
-            file = (await request.post()).get("file")
+            file = (await read_posted_form(request)).get_file("file")
             if any(row.name == name for row in (await node.execute(ListPriceLists())).price_lists):
                 if isinstance(file, web.FileField):
                     file.file.close()
@@ -114,7 +117,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, action = form.get("name", ""), request.match_info["action"]
         try:
             if action == "import":
-                if not isinstance(file := (await request.post()).get("file"), web.FileField):
+                if not isinstance(file := (await read_posted_form(request)).get_file("file"), web.FileField):
                     raise InvalidInputError("Choose a file first.")
                 return await import_file(request, form, file, None)
             if action == "customers":

@@ -27,6 +27,9 @@ from coopnode.web.admin.images import ImageUploader
 from coopnode.web.admin.inventory import EDITOR_PATH, list_categories
 from coopnode.web.admin.product_form import ProductForm, format_listing
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 
 MAX_FORM_BYTES = 4 * MAX_IMAGE_BYTES
 
@@ -84,7 +87,7 @@ class ProductEditor:
         return ProductForm.from_listings(item, variants), {variant.sku: variant.listing for variant in variants}
 
     async def _add_images(self, request: web.Request, form: Form, product: ProductForm, errors: FormErrors) -> None:
-        for upload in (await request.post()).getall("file", []):
+        for upload in (await read_posted_form(request)).files.get("file", []):
             if isinstance(upload, web.FileField):
                 with upload.file, errors.catch("file"):
                     try:

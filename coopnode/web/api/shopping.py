@@ -5,6 +5,7 @@ Submitted lists are not stored. The web pages use the same `ShoppingService`.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
@@ -129,7 +130,7 @@ class ShoppingApi:
         )
 
     async def _load_member_list(self, text: str) -> ShoppingList:
-        if not ShoppingList(text).parse_lines():
+        if not await asyncio.to_thread(ShoppingList(text).parse_lines):
             raise InvalidInputError("The shopping list is empty.")
         self._node.context.require_membership()
         return ShoppingList(text, await self._node.read(shopping_operations.load_preferences))

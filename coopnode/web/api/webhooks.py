@@ -20,6 +20,10 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.payments import stripe_account
 from coopnode.storage import Transaction
+from coopnode.web.request_bodies import (
+    MAX_BODY_BYTES,
+    read_body,
+)
 
 PATH = "/webhooks/{token}"
 MAX_WEBHOOK_BYTES = 8 * 1024 * 1024
@@ -36,7 +40,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         """Verify an external shop's change notification and schedule a run of its inventory feed."""
         name, settings, secret = await node.read(lambda tx: find_feed(tx, request.match_info["token"]))
         is_signed = settings.kind in webhooks.SIGNATURE_HEADERS
-        body = await (request.clone(client_max_size=MAX_WEBHOOK_BYTES) if is_signed else request).read()
+        body = await read_body(request, MAX_WEBHOOK_BYTES if is_signed else MAX_BODY_BYTES)
         if not webhooks.verify_webhook(settings, secret, request.headers, body):
             if settings.kind is feed_models.FeedKind.WOOCOMMERCE and body.startswith(webhooks.PING_PREFIX):
                 return web.Response(status=204)

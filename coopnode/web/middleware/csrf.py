@@ -59,7 +59,7 @@ def check_origin(request: web.Request, public_url: str) -> None:
     origin = request.headers.get("Origin")
     # Compare only host and port: behind a proxy the scheme differs from what the browser sees.
     if site not in ("same-origin", "none") or (
-        origin is not None and urlsplit(origin).netloc not in (request.host, urlsplit(public_url).netloc or None)
+        origin is not None and origin.partition("://")[2] not in (request.host, urlsplit(public_url).netloc or None)
     ):
         raise _csrf_error()
 
@@ -78,7 +78,7 @@ def is_https(request: web.Request, public_url: str) -> bool:
         return False
     # Form posts carry an Origin header. Otherwise rely on the Host header or the presence of a proxy.
     origin = request.headers.get("Origin") or f"https://{request.host}"
-    return urlsplit(origin).netloc == urlsplit(public_url).netloc or "X-Forwarded-For" in request.headers
+    return origin.partition("://")[2] == urlsplit(public_url).netloc or "X-Forwarded-For" in request.headers
 
 
 def _csrf_error() -> NodeError:

@@ -31,14 +31,18 @@ from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
 from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
 from coopnode.web.middleware.rate_limit import IS_TUNNEL_KEY, REJECTION_DELAY_S, ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import DEFAULT_CSP, get_request_language
+from coopnode.web.request_bodies import (
+    MAX_BODY_BYTES,
+    close_uploads,
+)
 
 with lazy_imports():
     from coopnode.web.rendering import templates
 
 log = logging.getLogger(__name__)
-MAX_FORM_FIELDS = 10_000
-"""Carts and orders have up to 1,000 lines, each with several fields."""
-MAX_BODY_BYTES = 256 * 1024
+MAX_HEADER_BYTES = 32 * 1024
+"""For all headers together."""
+MAX_QUERY_PARAMETERS = 1_000
 FORWARDED_QUERY_FACTOR = 20
 """How many times a client's rate limit applies to forwarded queries, which one node sends for all its buyers."""
 MAX_URL_BYTES = 16_384
@@ -65,6 +69,12 @@ NOT_MODIFIED_HEADERS = (hdrs.ETAG, hdrs.CACHE_CONTROL, hdrs.VARY, "Content-Secur
 
 They replace the browser's cached headers, so a page without its own CSP here would lose its script on reload.
 """
+_AUTHORITY = r"(?:[\w.-]{0,253}|\[[0-9A-Fa-f:.]{2,45}\])(?::[0-9]{1,5})?"
+_HEADER_FORMATS = {
+    hdrs.HOST: re.compile(_AUTHORITY, re.ASCII),
+    hdrs.CONTENT_TYPE: re.compile(r"(?!(?:[^(]*\(){9})(?!.*(?:\*\s*=|=\?))[\t -~]{0,400}"),
+}
+"""Content-Type goes to Python's email parser, which recurses on comments and decodes RFC 2047 and RFC 2231 values."""
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
@@ -170,7 +180,9 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         status, (code, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
         if "Allow" in error.headers:
             headers["Allow"] = error.headers["Allow"]
-    except Exception:
+    except Exception as error:
+        if error is request.content.exception():  # the client has disconnected, or broken the body's framing
+            return web.Response(status=400)
         log.exception("Request failed: %s %s", request.method, _get_route_pattern(request))
         status, code, detail = 500, "internal", Message("Internal server error. See the server log for details.")
     if status == 503:
@@ -201,13 +213,13 @@ def error_response(request: web.Request, status: int, code: str, detail: Message
 
 @web.middleware
 async def validate_request_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Reject URLs that are too long or not percent-encoded UTF-8, and compressed request bodies.
+    """Reject oversized or malformed URLs and headers, and compressed request bodies.
 
     Guessing an encoding could answer a different query, and a small compressed body can expand to gigabytes.
     """
     if hdrs.CONTENT_ENCODING in request.headers:
         raise NodeError("Compressed request bodies are not supported.", status=415, code="unsupported_encoding")
-    if len(request.raw_path) > MAX_URL_BYTES:
+    if len(request.raw_path) > MAX_URL_BYTES or request.raw_path.count("&") >= MAX_QUERY_PARAMETERS:
         raise NodeError("The URL must not exceed {limit} bytes.", limit=MAX_URL_BYTES, status=414, code="uri_too_long")
     try:
         decoded = unquote_to_bytes(request.raw_path).decode()
@@ -215,7 +227,27 @@ async def validate_request_middleware(request: web.Request, handler: Handler) ->
         decoded = ""
     if not decoded or _BROKEN_ESCAPE.search(request.raw_path):
         raise InvalidInputError("The URL is not percent-encoded UTF-8.", code="bad_encoding")
-    return await handler(request)
+    request = _check_headers(request)
+    try:
+        return await handler(request)
+    finally:
+        close_uploads(request)
+
+
+def _check_headers(request: web.Request) -> web.Request:
+    """Return the request with headers that are safe to parse and store. Raises NodeError."""
+    raw_headers = b"".join(map(b"".join, request.raw_headers))
+    if len(raw_headers) > MAX_HEADER_BYTES:
+        raise web.HTTPRequestHeaderFieldsTooLarge
+    for name, pattern in _HEADER_FORMATS.items():
+        if not pattern.fullmatch(request.headers.get(name, "")):
+            raise InvalidInputError("The {name} header is malformed or too long.", name=name)
+    if raw_headers.isascii():
+        return request
+    # aiohttp keeps invalid UTF-8 as lone surrogates. It may be in another application's cookie, so it is no error.
+    return request.clone(
+        headers=[(name, text.encode(errors="replace").decode()) for name, text in request.headers.items()]
+    )
 
 
 @web.middleware

@@ -34,6 +34,9 @@ from coopnode.web.middleware.rate_limit import get_client_address, get_client_ke
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.middleware.responses import ADMIN_API_PATH
 from coopnode.web.rendering.headers import LANGUAGE_COOKIE
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.workers.proxy_to_node import (
     CHUNK_BYTES,
     PROXY_TIMEOUT,
@@ -155,7 +158,7 @@ class TenantProxy:
         now_ms, throttle = self._node.context.env.monotonic_ms(), self._unlock_throttles[name]
         throttle.begin_attempt(get_client_key(request), now_ms)
         try:
-            await supervisor.start_tenant(name, str((await request.post()).get("passphrase", "")))
+            await supervisor.start_tenant(name, (await read_posted_form(request)).get_text("passphrase"))
         except keystore.WrongPassphraseError:
             return templates.render_locked_page(prefix, _("Incorrect passphrase."))
         throttle.record_success(get_client_key(request), now_ms)

@@ -11,8 +11,7 @@ from contextlib import suppress
 from urllib.parse import quote
 
 import msgspec
-from aiohttp import BodyPartReader, web
-from aiohttp.http import HttpProcessingError
+from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
@@ -37,6 +36,9 @@ from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.request_bodies import (
+    MultipartBody,
+)
 
 Form = Mapping[str, str]
 TABS = ("overview", "scenarios", "plan", "offers", "messages", "people")
@@ -123,19 +125,19 @@ async def read_upload(request: web.Request, session_token: str | None = None) ->
     Reading stops once the file is too large, which `files.check_file` then reports.
     """
     form, content = dict[str, str](), bytearray()
-    with suppress(AssertionError, KeyError, ValueError, HttpProcessingError):  # How aiohttp reports a malformed body.
-        reader = await request.multipart()
-        while isinstance(part := await reader.next(), BodyPartReader):
+    with suppress(InvalidInputError):
+        body = MultipartBody(request, 2 * MAX_FILE_BYTES)
+        while (part := await body.next_part()) is not None:
             if part.name == csrf.CSRF_FIELD:
-                form[csrf.CSRF_FIELD] = (await part.read_chunk(8 * KIB)).decode(errors="replace")
+                form[csrf.CSRF_FIELD] = (await body.read_part(8 * KIB)).decode(errors="replace")
                 continue
             if session_token is not None:
                 csrf.check_csrf_token(session_token, form)
-            while len(content) <= MAX_FILE_BYTES and (chunk := await part.read_chunk(MIB)):
+            while len(content) <= MAX_FILE_BYTES and (chunk := await body.read_chunk()):
                 content += chunk
             if len(content) <= MAX_FILE_BYTES:
-                await reader.next()  # Fails if the upload was cut off.
-            return part.filename or "", bytes(content)
+                await body.next_part()  # Fails if the upload was cut off.
+            return (part.filename or "").encode(errors="replace").decode(), bytes(content)
     if session_token is not None:
         csrf.check_csrf_token(session_token, form)
     raise InvalidInputError("Choose a file first.")

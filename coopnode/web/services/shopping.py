@@ -61,7 +61,7 @@ class ShoppingService:
 
         Raises InvalidInputError if the list is too long and NodeError if too many lists are queued.
         """
-        lines = shopping_list.parse_lines()
+        lines = await asyncio.to_thread(shopping_list.parse_lines)
         if self._queued >= MAX_QUEUED_LISTS:
             raise NodeError(
                 "Too many shopping lists are being processed. Try again in a moment.", status=503, code="busy"

@@ -36,6 +36,9 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 
 PATH = "/setup"
 SESSION_MAX_AGE_S = 7 * 86_400
@@ -157,7 +160,7 @@ class SetupWizard:
             return self._refuse(request)
         csrf.check_origin(request, self._config.public_url)
         step = request.match_info["step"]
-        request = request.clone(client_max_size=MAX_BACKUP_BYTES if step == "restore" else MAX_IMAGE_BYTES)
+        await read_posted_form(request, MAX_BACKUP_BYTES if step == "restore" else MAX_IMAGE_BYTES)
         form, errors = await read_form(request), FormErrors()
         csrf.check_csrf_token(self._get_session(request), form)
         async with self._lock:
@@ -220,7 +223,7 @@ class SetupWizard:
         )
 
     async def _restore(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
-        upload = (await request.post()).get("backup")
+        upload = (await read_posted_form(request)).get_file("backup")
         if not isinstance(upload, web.FileField):
             raise InvalidInputError("Choose a backup file.").for_field("backup")
 

@@ -33,6 +33,10 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
 from coopnode.web.rendering.storefront_frame import get_referral
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, get_return_cookie_name, render_page
+from coopnode.web.request_bodies import (
+    parse_form,
+    read_posted_form,
+)
 from coopnode.web.services.checkout import CheckoutService, wait_for_payment_links
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.locations import LocationLookup, look_up_location
@@ -100,13 +104,22 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
     async def add_to_cart(request: web.Request) -> web.Response:
         """Add items to the cart. Each `add` field is member:quantity:sku or "none"; `via` is the referrer."""
         csrf.check_origin(request, node.context.config.public_url)
-        form = await request.post() if request.method == "POST" else request.query
-        items = [_parse_item(str(value)) for value in form.getall("add", ()) if value not in ("", "none")]
-        quantity = str(form.get("quantity", ""))
+        form = (
+            await read_posted_form(request)
+            if request.method == "POST"
+            else parse_form(request.rel_url.raw_query_string.encode())
+        )
+        items = [
+            _parse_item(text)
+            for text in cart_models.check_item_count(
+                text for text in form.texts.get("add", ()) if text not in ("", "none")
+            )
+        ]
+        quantity = form.get_text("quantity")
         if quantity and len(items) == 1:
             items = [CartItem(items[0].seller, items[0].sku, parse_quantity_input(quantity))]
-        shipping_methods = dict(_parse_shipping_method(str(value)) for value in form.getall("shipping_method", ()))
-        via = cart_models.parse_referral(str(form.get("via", ""))) or get_referral(request, node.context)
+        shipping_methods = dict(_parse_shipping_method(value) for value in form.texts.get("shipping_method", ()))
+        via = cart_models.parse_referral(form.get_text("via")) or get_referral(request, node.context)
         return_params = {} if via is None or DOMAIN_STOREFRONT_KEY in request else {"via": str(via)}
         return await save_cart(
             node,
@@ -118,29 +131,31 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
     async def update_cart(request: web.Request) -> web.Response:
         """Save the cart form's quantities and shipping choices, then redirect to the cart or to checkout."""
         csrf.check_origin(request, node.context.config.public_url)
-        form, before = await request.post(), await load_cart(node, request)
-        removed = str(form.get("remove", ""))
+        form, before = await read_posted_form(request), await load_cart(node, request)
+        removed = form.get_text("remove")
         try:
-            rows = zip(form.getall("item", ()), form.getall("quantity", ()), strict=False)
+            rows = cart_models.check_item_count(
+                zip(form.texts.get("item", ()), form.texts.get("quantity", ()), strict=False)
+            )
             items = [
-                _parse_item(str(item_text), parse_quantity_input(str(quantity)))
+                _parse_item(item_text, parse_quantity_input(quantity))
                 for item_text, quantity in rows
                 if item_text != removed
             ]
-            shipping_methods = {**before.shipping_methods, **parse_shipping_methods(form)}
-            fields = {name: str(form.get(name, "")).strip()[:100] for name in ("near", "country", "region", "postcode")}
+            shipping_methods = {**before.shipping_methods, **parse_shipping_methods(form.to_dict())}
+            fields = {name: form.get_text(name).strip()[:100] for name in ("near", "country", "region", "postcode")}
             after = ShoppingCart(
                 (),
                 shipping_methods,
                 fields["country"] and parse_country(fields["country"]),
                 fields["near"],
-                "consolidate" in form,
+                "consolidate" in form.texts,
                 before.referrals,
                 fields["region"][:3],
                 fields["postcode"][:16],
             ).with_items(items)
             return await save_cart(
-                node, request, after, see_other(CHECKOUT_PATH if form.get("next") == "checkout" else CART_PATH)
+                node, request, after, see_other(CHECKOUT_PATH if form.get_text("next") == "checkout" else CART_PATH)
             )
         except InvalidInputError as error:
             return await render_cart(request, before, translate_message(error))

@@ -54,6 +54,9 @@ from coopnode.web.rendering.templates import (
     load_customer_id,
     render_page,
 )
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop import checkout_form
@@ -109,7 +112,7 @@ class _CheckoutPage:
         """Place the orders or, with `update`, only price the form's choices."""
         node = self._node
         csrf.check_origin(request, node.context.config.public_url)
-        form = {name: str(value).strip() for name, value in (await request.post()).items()}
+        form = {name: value.strip() for name, value in (await read_posted_form(request)).to_dict().items()}
         # A form that was filled in for the business must not become a guest's order if the permission has gone.
         is_member = csrf.CSRF_FIELD in form or await self._auth.is_allowed(request, Permission.PURCHASING_WRITE)
         if is_member:

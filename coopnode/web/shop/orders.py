@@ -42,6 +42,9 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.storefront_frame import get_referral
 from coopnode.web.rendering.templates import get_return_cookie_name, render_page
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.services.checkout import AWAITING_SELLER, respond_with_transfer_file
 from coopnode.web.shop import invoices
 from coopnode.web.shop.account.session import SIGN_IN_PATH, BuyerAuth
@@ -144,7 +147,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         csrf.check_origin(request, node.context.config.public_url)
         access_token, form = (
             request.match_info["access_token"],
-            {name: str(value) for name, value in (await request.post()).items()},
+            (await read_posted_form(request)).to_dict(),
         )
         if (redirect := await check_access(request, access_token, Permission.PURCHASING_WRITE)) is not None:
             return redirect
@@ -230,7 +233,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     async def verify_order_record(request: web.Request) -> web.Response:
         """Verify an uploaded order record and show its contents. Nothing is stored."""
         csrf.check_origin(request, node.context.config.public_url)
-        file = (await request.post()).get("file")
+        file = (await read_posted_form(request)).get_file("file")
         data = file.file.read() if isinstance(file, web.FileField) else b""
         membership = await node.write(lambda _: node.context.require_membership())
         try:

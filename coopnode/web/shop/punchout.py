@@ -5,9 +5,10 @@ A visitor's session uses the buyer's cookie, so a browser is either signed in or
 
 from __future__ import annotations
 
+import asyncio
+import binascii
 from collections.abc import Iterator
 from decimal import Decimal
-from email import message_from_bytes
 from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
@@ -30,6 +31,11 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import filters
 from coopnode.web.rendering.headers import DEFAULT_CSP
 from coopnode.web.rendering.templates import CART_PATH, render_page
+from coopnode.web.request_bodies import (
+    MultipartBody,
+    read_body,
+    read_posted_form,
+)
 from coopnode.web.services.checkout import build_destination
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop.account.session import BuyerAuth
@@ -47,6 +53,9 @@ def get_site_url(node: NodeRuntime, request: web.Request) -> str:
 class _PunchOutPages:
     def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
         self._node, self._cache, self._auth = node, cache, BuyerAuth(node, cache)
+        self._parser_slot = asyncio.Semaphore(
+            1
+        )  # the credentials are inside the document, so anyone can have one parsed
 
     async def handle_cxml(self, request: web.Request) -> web.Response:
         """Answer a cXML request. As cXML specifies, the result is in the document and the HTTP status is 200."""
@@ -64,19 +73,24 @@ class _PunchOutPages:
 
     async def _dispatch(self, request: web.Request) -> tuple[str, str]:
         node, site = self._node, get_site_url(self._node, request)
-        envelope, secret, element = cxml_reader.read_request(cxml_reader.parse_document(await _read_document(request)))
+        data = await _read_document(request)
+        async with self._parser_slot:
+            envelope, secret, element = await asyncio.to_thread(
+                lambda: cxml_reader.read_request(cxml_reader.parse_document(data))
+            )
         connection = await node.read(connections.authenticate, node.context, envelope.buyer.identity, secret)
         match element.tag:
             case "ProfileRequest":
                 return "", cxml_writer.write_profile(notices.create_stamp(node.context), site + CXML_PATH)
             case "PunchOutSetupRequest":
-                session = cxml_reader.read_setup(element, envelope, connection.account_id)
+                session = await asyncio.to_thread(cxml_reader.read_setup, element, envelope, connection.account_id)
                 if session.operation != "create":  # fail now, while the other system can still show why
                     await node.read(self._build_cart, session)
                 token = await node.write(connections.create_start_token, node.context, connection, session)
                 return "", cxml_writer.write_start_page(f"{site}{START_PATH}/{token}")
             case "OrderRequest":
-                return await self._order(request, connection.account_id, cxml_reader.read_order(element, envelope)), ""
+                order = await asyncio.to_thread(cxml_reader.read_order, element, envelope)
+                return await self._order(request, connection.account_id, order), ""
         raise PunchOutError(450, "Only ProfileRequest, PunchOutSetupRequest and OrderRequest are supported.")
 
     async def _order(self, request: web.Request, account_id: int, order: PurchaseOrder) -> str:
@@ -93,8 +107,8 @@ class _PunchOutPages:
 
     async def handle_oci(self, request: web.Request) -> web.Response:
         """Start a session for an OCI call with USERNAME, PASSWORD and HOOK_URL."""
-        node, pairs = self._node, (*request.query.items(), *(await request.post()).items())
-        parameters = {name.upper(): value for name, value in pairs if isinstance(value, str)}
+        node, pairs = self._node, (*request.query.items(), *(await read_posted_form(request)).to_dict().items())
+        parameters = {name.upper(): value for name, value in pairs}
         credentials = parameters.get("USERNAME", ""), parameters.get("PASSWORD", "")
         try:
             connection = await node.read(connections.authenticate, node.context, *credentials)
@@ -197,16 +211,22 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
 
 async def _read_document(request: web.Request) -> bytes:
-    """Return the cXML document in a request. Attachments are dropped."""
+    """Return the cXML document in a request. It is the first MIME part, if any; attachments are not read."""
     try:
-        data = await request.clone(client_max_size=cxml_reader.MAX_DOCUMENT_BYTES).read()
-    except web.HTTPRequestEntityTooLarge:
-        raise PunchOutError(406, f"The request is larger than {cxml_reader.MAX_DOCUMENT_BYTES} bytes.") from None
-    if request.content_type != "multipart/related":
-        return data
-    head = f"Content-Type: {request.headers[hdrs.CONTENT_TYPE]}\r\n\r\n".encode(errors="replace")
-    parts = (part.get_payload(decode=True) for part in message_from_bytes(head + data).walk())
-    return next((part for part in parts if isinstance(part, bytes)), b"")
+        if request.content_type != "multipart/related":
+            return await read_body(request, cxml_reader.MAX_DOCUMENT_BYTES)
+        body = MultipartBody(request, cxml_reader.MAX_DOCUMENT_BYTES)
+        part, data = await body.next_part(), await body.read_part(cxml_reader.MAX_DOCUMENT_BYTES)
+        encoding = "" if part is None else part.headers.get(hdrs.CONTENT_TRANSFER_ENCODING, "").lower()
+        return (
+            binascii.a2b_base64(data)
+            if encoding == "base64"
+            else binascii.a2b_qp(data)
+            if encoding == "quoted-printable"
+            else data
+        )
+    except (NodeError, binascii.Error) as error:
+        raise PunchOutError(406, str(error)) from error
 
 
 def _require_company(tx: Transaction, account_id: int) -> CompanyRow:

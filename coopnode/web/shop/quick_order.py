@@ -20,6 +20,9 @@ from coopnode.sales.cart.quick_order import QuickOrderLine, QuickOrderMatcher
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.uploads import read_upload
@@ -53,10 +56,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def review_lines(request: web.Request) -> web.Response:
         """Show the products and prices for the lines in `file`, or else in `text`."""
         csrf.check_origin(request, node.context.config.public_url)
-        form = await request.clone(client_max_size=MAX_UPLOAD_BYTES).post()
-        file, text = form.get("file"), value if isinstance(value := form.get("text"), str) else ""
+        form = await read_posted_form(request, MAX_UPLOAD_BYTES)
+        file, text = form.get_file("file"), form.get_text("text")
         try:
-            if isinstance(file, web.FileField):
+            if file is not None:
                 lines = await read_file(request, file)
             else:
                 lines = await asyncio.to_thread(quick_order.parse_text, text)
@@ -71,7 +74,6 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     async def read_file(request: web.Request, file: web.FileField) -> list[QuickOrderLine]:
         # A small compressed file can cost much time and disk space, which anonymous visitors must not command.
         if file.file.read(4).startswith(_COMPRESSED_MAGIC) and await find_customer_id(node, request) is None:
-            file.file.close()
             raise InvalidInputError("Only business customers can upload spreadsheets. Sign in, or save it as CSV.")
         async with file_slot:
             return await read_upload(file, quick_order.read_file)

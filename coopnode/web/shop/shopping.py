@@ -5,12 +5,12 @@ Lists are not stored. All state is encoded in a form field and round-trips throu
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from aiohttp import web
-from aiohttp.web import FileField
 
 from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchQuery
@@ -28,6 +28,9 @@ from coopnode.web.admin.auth import AdminAuth, get_flash_message
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.shopping import ShoppingService
@@ -61,7 +64,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         form: MultiForm = {}
         try:
             form = await read_multi_form(request)
-            shopping_list = await apply_saved_preferences(request, form, parse_list_form(form))
+            shopping_list = await apply_saved_preferences(request, form, await asyncio.to_thread(parse_list_form, form))
             buyer_id = await auth.get_buyer_id(request)
             matches = await shopping.match_list(
                 shopping_list, SearchQuery(excluded_seller=buyer_id), customer_id=await find_customer_id(node, request)
@@ -99,7 +102,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         """
         if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
             return shopping_list
-        keys = {shopping_models.get_line_key(line) for line in shopping_list.parse_lines()}
+        keys = {shopping_models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)}
         if any(name.startswith("shown") for name in form):
             await node.write(shopping_operations.save_preferences, shopping_list, sorted(keys))
         saved = {
@@ -124,13 +127,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
 
 async def read_multi_form(request: web.Request) -> MultiForm:
     """Read the posted form. Raises InvalidInputError if an uploaded file is not text."""
-    form: dict[str, list[str]] = {}
-    for name, value in (await request.post()).items():
-        if isinstance(value, str):
-            form.setdefault(name, []).append(value)
-        elif isinstance(value, FileField) and value.filename:
-            form[name] = [shopping_models.decode_text_file(value.file.read())]
-    return form
+    form = await read_posted_form(request)
+    return form.texts | {
+        name: [shopping_models.decode_text_file(files[-1].file.read())] for name, files in form.files.items()
+    }
 
 
 def parse_list_form(form: MultiForm) -> ShoppingList:

@@ -6,6 +6,7 @@ downloads match the page.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import urlencode
@@ -186,7 +187,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         )
 
     async def compute_plans(request: web.Request, form: MultiForm, trip_form: TripForm) -> _PlannedTrips:
-        shopping_list = parse_list_form(form)
+        shopping_list = await asyncio.to_thread(parse_list_form, form)
         start, end = [
             await look_up_location(node, cache, trip_form[name], get_client_key(request)) for name in ("near", "end")
         ]

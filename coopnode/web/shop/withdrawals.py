@@ -34,6 +34,9 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import CART_PATH, render_page
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
 from coopnode.web.shop.account.session import BuyerAuth
 
 PATH = f"{CART_PATH}/withdraw"
@@ -135,7 +138,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
     async def read_statement(request: web.Request) -> dict[str, str]:
         csrf.check_origin(request, node.context.config.public_url)
-        return {name: " ".join(str(value).replace("\0", "").split()) for name, value in (await request.post()).items()}
+        return {
+            name: " ".join(value.replace("\0", "").split())
+            for name, value in (await read_posted_form(request)).to_dict().items()
+        }
 
     async def find_order(request: web.Request) -> OrderRow:
         access_token, order = request.match_info["access_token"], request.match_info["order"]

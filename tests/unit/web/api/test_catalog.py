@@ -32,7 +32,7 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.web import app
+from coopnode.web import app, request_bodies
 from coopnode.web.api import catalog, chain_and_joining
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import responses
@@ -428,7 +428,7 @@ async def post_application(node: RunningNode, body: bytes, content_type: str) ->
 
 
 async def test_oversized_or_malformed_body_is_rejected(solo_node: RunningNode) -> None:
-    oversized = b"x" * (responses.MAX_BODY_BYTES + 1)
+    oversized = b"x" * (request_bodies.MAX_BODY_BYTES + 1)
     assert_problem(await post_application(solo_node, oversized, "application/msgpack"), 413, "too_large")
     assert_problem(await post_application(solo_node, b"\xc1", "application/msgpack"), 400, "malformed")
 
@@ -619,7 +619,7 @@ async def test_documented_limits_match_the_code() -> None:
         catalog.MAX_LIMIT,
         catalog.MAX_OFFSET,
         catalog.MAX_ROWS,
-        responses.MAX_BODY_BYTES,
+        request_bodies.MAX_BODY_BYTES,
     ):
         assert f"{number:,}" in text, number
 

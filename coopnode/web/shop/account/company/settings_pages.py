@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import io
 from collections.abc import Iterator
-from contextlib import ExitStack
-from typing import IO
 
 from aiohttp import web
 
@@ -23,8 +20,12 @@ from coopnode.sales import addresses
 from coopnode.storage import Transaction
 from coopnode.storage.tables.companies import CompanyRole, CompanyUserRow
 from coopnode.web.admin.auth import Form
-from coopnode.web.middleware import csrf, responses
+from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.request_bodies import (
+    MAX_BODY_BYTES,
+    read_posted_form,
+)
 from coopnode.web.shop.account.company.frame import CompanyPage, parse_limit, respond_with_file
 from coopnode.web.shop.account.saved_pages import parse_address, to_address_fields
 from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, BuyerAuth
@@ -69,18 +70,12 @@ def create_registration_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         session = await auth.find_session(request)
         if session is None:  # before a large body is read
             return see_other(SIGN_IN_PATH, next=COMPANY_PATH)
-        request = request.clone(client_max_size=transfer.MAX_ARCHIVE_BYTES + responses.MAX_BODY_BYTES)
-        fields = await request.post()
-        with ExitStack() as stack:  # aiohttp closes the uploads of the original request, but not of its clone
-            files = [stack.enter_context(field.file) for field in fields.values() if isinstance(field, web.FileField)]
-            return await import_upload(request, session, files[0] if files else io.BytesIO())
-
-    async def import_upload(request: web.Request, session: BuyerSession, file: IO[bytes]) -> web.Response:
+        upload = (await read_posted_form(request, transfer.MAX_ARCHIVE_BYTES + MAX_BODY_BYTES)).get_file("file")
         form = await auth.read_form(request)
         csrf.check_csrf_token(session.token, form)
 
         def read() -> transfer.CompanyArchive:
-            return transfer.decrypt_archive(file.read(), form.get("passphrase", ""))
+            return transfer.decrypt_archive(upload.file.read() if upload else b"", form.get("passphrase", ""))
 
         try:
             async with import_lock:  # bounds the memory that strangers can claim
