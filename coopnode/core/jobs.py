@@ -65,7 +65,7 @@ class JobResult:
     is_skipped: bool = False
     """Whether nothing was attempted, so that only `next_ms` applies."""
     is_outage: bool = False
-    """Whether the destination's other jobs should wait for this one's retry."""
+    """Whether the destination's other jobs should wait as long as this one."""
     response_status: int | None = None
 
 
@@ -86,6 +86,8 @@ class JobKind:
     max_workers: int = 1
     """How many jobs for one destination may run at once. Another starts only while the running ones are slow."""
     timeout_s: float = 300
+    never_gives_up: bool = False
+    """Whether the last of the retry delays repeats."""
     keeps_log: bool = False
     """Whether to keep jobs that are done, without which their keys can be used again."""
     discard: Callable[[Transaction, NodeContext, JobRow], None] | None = None

@@ -26,12 +26,6 @@ class PostCommit:
     roster_changed: bool = False
     has_outgoing_messages: bool = False
     """Whether direct messages are waiting for delivery."""
-    has_sales_to_report: bool = False
-    """Whether sales must be reported to the systems that listings were imported from."""
-    has_payment_tasks: bool = False
-    """Whether orders are waiting to be checked with the payment provider."""
-    has_webhooks: bool = False
-    """Whether webhook deliveries are waiting to be sent."""
     recovery_requests: list[tuple[bytes, int]] = field(default_factory=list)
     """(member ID, since_ms) for restored members that request their messages again."""
 
@@ -43,7 +37,4 @@ class PostCommit:
         self.published.extend(other.published)
         self.roster_changed = self.roster_changed or other.roster_changed
         self.has_outgoing_messages = self.has_outgoing_messages or other.has_outgoing_messages
-        self.has_sales_to_report = self.has_sales_to_report or other.has_sales_to_report
-        self.has_payment_tasks = self.has_payment_tasks or other.has_payment_tasks
-        self.has_webhooks = self.has_webhooks or other.has_webhooks
         self.recovery_requests.extend(other.recovery_requests)

@@ -1,4 +1,4 @@
-"""Builds, signs and reschedules webhook deliveries as in Standard Webhooks 1.0 (https://www.standardwebhooks.com).
+"""Builds and signs webhook deliveries as in Standard Webhooks 1.0 (https://www.standardwebhooks.com).
 
 An order is loaded again for each attempt. A late retry therefore never carries an older state than an earlier delivery,
 nor customer data that has been erased since the event.
@@ -9,24 +9,22 @@ from __future__ import annotations
 import base64
 import hmac
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 import msgspec
 
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
-from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.context import NodeContext
 from coopnode.storage import Transaction
-from coopnode.storage.tables.webhooks import DeliveryState, WebhookDeliveryRow, WebhookEndpointRow, WebhookEvent
+from coopnode.storage.tables.webhooks import WebhookEndpointRow, WebhookEvent
 
 with lazy_imports():
     from coopnode.integrations import orders, schemas, webhooks
 
 RETRY_DELAYS_S = (5, 5 * 60, 30 * 60, *(hours * 3_600 for hours in (2, 5, 10, 14, 20, 24)))
 """The specification's example schedule: ten attempts within about three days."""
-RETENTION_MS = 30 * DAY_MS
-_GONE = 410
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,17 +34,6 @@ class SignedRequest:
     url: str
     headers: dict[str, str]
     body: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class AttemptResult:
-    """The outcome of one attempt. Its error has no text from the receiver, who could quote the order."""
-
-    error: str = ""
-    response_status: int | None = None
-    retry_after_s: int = 0
-    body: bytes = b""
-    """The start of a successful response, if the caller asked for it."""
 
 
 def build_request(
@@ -68,23 +55,6 @@ def build_request(
         "webhook-signature": " ".join(f"v1,{signature}" for signature in signatures),
     }
     return SignedRequest(endpoint.url, headers, body)
-
-
-def compute_next_state(state: DeliveryState, result: AttemptResult, now_ms: int) -> DeliveryState:
-    """Return a delivery's state after an attempt, with the time of the next one if it failed."""
-    attempts, next_attempt_ms = state.attempts + 1, None
-    if result.error and attempts <= len(RETRY_DELAYS_S):
-        delay_s = max(RETRY_DELAYS_S[attempts - 1], min(result.retry_after_s, RETRY_DELAYS_S[-1]))
-        next_attempt_ms = now_ms + delay_s * 1_000
-    return DeliveryState(next_attempt_ms, attempts, now_ms, result.response_status, result.error)
-
-
-def record_attempt(tx: Transaction, delivery: WebhookDeliveryRow, result: AttemptResult, now_ms: int) -> None:
-    """Log an attempt and schedule the next one if it failed. Status 410 pauses the endpoint."""
-    state = compute_next_state(delivery.state, result, now_ms)
-    tx.webhooks.set_state(delivery.endpoint, delivery.event.event_id, state)
-    if result.response_status == _GONE and (endpoint := tx.webhooks.get_endpoint(delivery.endpoint)):
-        tx.webhooks.save_endpoint(replace(endpoint, is_paused=1))
 
 
 def _encode_payload(tx: Transaction, context: NodeContext, event: WebhookEvent) -> bytes:

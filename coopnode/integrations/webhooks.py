@@ -33,7 +33,14 @@ from coopnode.integrations.rpc_schemas import (
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
 from coopnode.sales.orders.integration_events import ORDER_EVENT_TYPES, OTHER_ORDER_EVENT_TYPE
 from coopnode.storage import Transaction
-from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookDeliveryRow, WebhookEndpointRow, WebhookEvent
+from coopnode.storage.tables.jobs import JobRow, JobStatus
+from coopnode.storage.tables.webhooks import (
+    NOTIFICATION_EVENT,
+    WEBHOOK_JOB,
+    WebhookEndpointRow,
+    WebhookEvent,
+    decode_event,
+)
 
 EVENT_TYPES = (*ORDER_EVENT_TYPES.values(), OTHER_ORDER_EVENT_TYPE, NOTIFICATION_EVENT)
 TEST_EVENT = "test"
@@ -91,7 +98,8 @@ def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> t
             is_paused=row.is_paused if request.is_paused is None else int(request.is_paused),
         )
     )
-    return list_webhooks(tx, context, ListWebhooks()), PostCommit(has_webhooks=True)
+    tx.jobs.end_backoff(kind=WEBHOOK_JOB, destination=row.name)
+    return list_webhooks(tx, context, ListWebhooks()), PostCommit()
 
 
 def remove_webhook(
@@ -116,7 +124,7 @@ def send_test(tx: Transaction, context: NodeContext, request: SendTestWebhook) -
     """Queue a test event."""
     event = WebhookEvent(f"msg_{context.env.random_bytes(16).hex()}", TEST_EVENT, context.env.now_ms())
     tx.webhooks.enqueue(_require_active_endpoint(tx, request.name).name, event)
-    return QueuedDeliveries(1), PostCommit(has_webhooks=True)
+    return QueuedDeliveries(1), PostCommit()
 
 
 def redeliver(tx: Transaction, _: NodeContext, request: RedeliverWebhooks) -> tuple[QueuedDeliveries, PostCommit]:
@@ -124,7 +132,7 @@ def redeliver(tx: Transaction, _: NodeContext, request: RedeliverWebhooks) -> tu
     count = tx.webhooks.requeue(_require_active_endpoint(tx, request.name).name, request.event_id)
     if request.event_id and not count:
         raise NotFoundError("The delivery log has no event '{id}'.", id=truncate_input(request.event_id))
-    return QueuedDeliveries(count), PostCommit(has_webhooks=True)
+    return QueuedDeliveries(count), PostCommit()
 
 
 def list_deliveries(tx: Transaction, _: NodeContext, request: ListWebhookDeliveries) -> WebhookDeliveryList:
@@ -132,24 +140,25 @@ def list_deliveries(tx: Transaction, _: NodeContext, request: ListWebhookDeliver
     if request.name:
         _require_endpoint(tx, request.name)
     limit = max(0, min(request.limit, MAX_LOG_ROWS))
-    rows = tx.webhooks.list_deliveries(request.name, limit, only_failed=request.only_failed)
+    filters = {"destination": request.name, "status": JobStatus.FAILED if request.only_failed else ""}
+    rows = tx.jobs.list_latest(limit, kind=WEBHOOK_JOB, **{name: value for name, value in filters.items() if value})
     return WebhookDeliveryList([_build_delivery_view(row) for row in rows])
 
 
-def _build_delivery_view(row: WebhookDeliveryRow) -> WebhookDeliveryView:
-    event, state = row.event, row.state
+def _build_delivery_view(job: JobRow) -> WebhookDeliveryView:
+    event, is_pending = decode_event(job), job.status is JobStatus.PENDING
     return WebhookDeliveryView(
-        endpoint=row.endpoint,
+        endpoint=job.destination,
         id=event.event_id,
         type=event.event_type,
         order=(event.thread_id or b"").hex(),
-        status="pending" if state.next_attempt_ms is not None else "failed" if state.error else "delivered",
+        status="pending" if is_pending else "failed" if job.cause else "delivered",
         created_at_ms=event.created_at_ms,
-        attempts=state.attempts,
-        last_attempt_ms=state.last_attempt_ms,
-        next_attempt_ms=state.next_attempt_ms or None,
-        response_status=state.response_status,
-        error=state.error,
+        attempts=job.attempts,
+        last_attempt_ms=job.last_attempt_ms,
+        next_attempt_ms=job.due_ms if is_pending and job.due_ms else None,
+        response_status=job.response_status,
+        error=str(job.cause or ""),
     )
 
 

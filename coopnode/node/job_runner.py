@@ -148,18 +148,20 @@ def record_result(tx: Transaction, kind: JobKind, job: JobRow, result: JobResult
     job = replace(stored, attempts=stored.attempts + 1, last_attempt_ms=now_ms)
     job = replace(job, cause=result.cause, response_status=result.response_status)
     if result.cause is None and result.next_ms is not None:
-        tx.jobs.save(replace(stored if result.is_skipped else replace(job, attempts=0), due_ms=result.next_ms))
-    elif result.cause is None and kind.keeps_log:
-        tx.jobs.save(replace(job, status=JobStatus.DONE))
+        job = replace(stored if result.is_skipped else replace(job, attempts=0), due_ms=result.next_ms)
     elif result.cause is None:
-        tx.jobs.delete(job_id=job.job_id)
-    elif result.is_final or job.attempts > len(kind.retry_delays_s):
-        tx.jobs.save(replace(job, status=JobStatus.FAILED))
+        job = replace(job, status=JobStatus.DONE)
+    elif result.is_final or (job.attempts > len(kind.retry_delays_s) and not kind.never_gives_up):
+        job = replace(job, status=JobStatus.FAILED)
     else:
-        due_ms = max(now_ms + 1_000 * kind.retry_delays_s[job.attempts - 1], result.next_ms or 0)
-        tx.jobs.save(replace(job, due_ms=due_ms))
-        if result.is_outage:
-            tx.jobs.postpone(job.kind, job.destination, due_ms)
+        delay_ms = 1_000 * kind.retry_delays_s[: job.attempts][-1]
+        job = replace(job, due_ms=max(now_ms + delay_ms, result.next_ms or 0))
+    if job.status is JobStatus.DONE and not kind.keeps_log:
+        tx.jobs.delete(job_id=job.job_id)
+    else:
+        tx.jobs.save(job)
+    if result.is_outage:
+        tx.jobs.postpone(job.kind, job.destination, job.due_ms)
 
 
 def _purge_expired(tx: Transaction, now_ms: int) -> None:

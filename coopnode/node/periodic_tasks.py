@@ -16,6 +16,7 @@ from coopnode.core.jobs import JobHost
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.supervision import TaskWork, idle, repeat, report_progress
 from coopnode.governance import countersignatures
+from coopnode.integrations import idempotency
 from coopnode.storage import Transaction
 from coopnode.treasury import totals
 
@@ -53,6 +54,7 @@ def list_periodic_tasks(host: PeriodicTaskHost) -> list[tuple[str, TaskWork]]:
         ("standing orders", repeat(IDLE_INTERVAL_S, partial(run_standing_orders, host))),
         ("countersignatures", repeat(MAINTENANCE_INTERVAL_S, countersign)),
         ("audit log expiry", repeat(MAINTENANCE_INTERVAL_S, expire_audit_log)),
+        ("integration expiry", repeat(MAINTENANCE_INTERVAL_S, lambda: host.write(_expire_integration_data, context))),
         ("report expiry", repeat(MAINTENANCE_INTERVAL_S, lambda: host.write(_erase_expired_reports, context))),
     ]
 
@@ -81,3 +83,8 @@ async def run_standing_orders(host: PeriodicTaskHost) -> None:
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
     return reports.erase_expired_reports(tx, context) if tx.meta.has_feature_data() else 0
+
+
+def _expire_integration_data(tx: Transaction, context: NodeContext) -> None:
+    idempotency.purge_expired(tx, context.env.now_ms())
+    tx.punchout.delete_sessions(context.env.now_ms())

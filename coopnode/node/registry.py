@@ -39,9 +39,11 @@ with lazy_imports():
     from coopnode.inventory import operations as inventory_operations
     from coopnode.inventory.exporters import operations as export_operations
     from coopnode.inventory.feeds import operations as feed_operations
+    from coopnode.inventory.feeds import sales_writeback
     from coopnode.inventory.importers import operations as import_operations
     from coopnode.moderation import decisions as moderation_decisions
     from coopnode.moderation import reports as listing_reports
+    from coopnode.node import http_jobs
     from coopnode.node import operations as node_operations
     from coopnode.node.notifications import delivery as notifications
     from coopnode.node.succession import operations as succession_operations
@@ -59,6 +61,7 @@ with lazy_imports():
     from coopnode.sales.orders import handlers as order_handlers
     from coopnode.sales.orders import operations as order_operations
     from coopnode.sales.payments import operations as payment_operations
+    from coopnode.sales.payments import stripe_reconciler
     from coopnode.sales.price_lists import delivery as price_lists
     from coopnode.sales.price_lists import operations as price_list_operations
     from coopnode.sales.rfqs import operations as quote_operations
@@ -127,6 +130,10 @@ _JOB_MODULES: dict[str, ModuleType] = {
     "price_change": product_states,
     "standing_order": standing_order_scheduler,
     **dict.fromkeys(("alert", "email", "notification_email", "notification_webhook", "sign_in_email"), notifications),
+    "punchout": http_jobs,
+    "stock_writeback": sales_writeback,
+    "stripe": stripe_reconciler,
+    "webhook": http_jobs,
 }
 """The modules that have `JOB_KINDS`, by the name of the kind."""
 

@@ -40,7 +40,6 @@ from coopnode.node.map_servers import Geocoder
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
 from coopnode.node.storefront_domains import StorefrontDomains
-from coopnode.node.webhook_dispatcher import WebhookDispatcher
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
@@ -74,7 +73,6 @@ from coopnode.storage import StorageError, StorageUnavailableError, Transaction
 with lazy_imports():
     from coopnode.inventory.feeds import scheduler as feed_scheduler
     from coopnode.p2p import mdns
-    from coopnode.sales.payments import stripe_reconciler
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -117,7 +115,6 @@ class NodeRuntime:
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, registry.get_job_kind)
-        self.webhooks = WebhookDispatcher(self)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
         self.domains = StorefrontDomains(context, self.certificates)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
@@ -143,13 +140,6 @@ class NodeRuntime:
         scheduler = feed_scheduler.FeedScheduler(self)
         self._start_task("feeds", scheduler.run_forever)
         return scheduler
-
-    @cached_property
-    def stripe(self) -> stripe_reconciler.StripeReconciler:
-        """The service that checks orders with Stripe, which is loaded and started on first use."""
-        reconciler = stripe_reconciler.StripeReconciler(self)
-        self._start_task("stripe", reconciler.run_forever)
-        return reconciler
 
     # Lifecycle
 
@@ -183,7 +173,6 @@ class NodeRuntime:
             ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("jobs", self.jobs.run_forever),
-            ("webhooks", self.webhooks.run_forever),
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             *periodic_tasks.list_periodic_tasks(self),
@@ -192,8 +181,6 @@ class NodeRuntime:
             self._start_task(name, work)
         if await self.read(lambda tx: tx.feeds.list_all()):
             self.feeds.wake()
-        if await self.read(lambda tx: tx.payment_tasks.get_next()) is not None:
-            self.stripe.wake()
         await self.start_coop_services()
 
     async def disconnect_peers(self) -> None:
@@ -298,12 +285,6 @@ class NodeRuntime:
             self.recent_changes.record_change(published.head.stream, published.changed)
         if post_commit.has_outgoing_messages:
             self.delivery_loop.wake()
-        if post_commit.has_sales_to_report:
-            self.feeds.wake()
-        if post_commit.has_payment_tasks:
-            self.stripe.wake()
-        if post_commit.has_webhooks:
-            self.webhooks.wake()
         if post_commit.recovery_requests:
             await self.run_action(
                 lambda tx: (None, recovery.serve_recovery_requests(tx, self.context, post_commit.recovery_requests))

@@ -43,7 +43,6 @@ from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.offers import OfferTable
 from coopnode.storage.tables.orders import OrderTable
 from coopnode.storage.tables.own_trades import TreasurySaleTable
-from coopnode.storage.tables.payment_tasks import PaymentTaskTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
 from coopnode.storage.tables.places import PlaceTable
@@ -146,7 +145,6 @@ class Transaction:
     api_tokens: ApiTokenTable
     jobs: JobTable
     webhooks: WebhookTable
-    payment_tasks: PaymentTaskTable
     bank_transactions: BankTransactionTable
     treasury_sales: TreasurySaleTable
     treasury_totals: TreasuryTotalsTable
@@ -357,8 +355,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         LegalTextTable(connection),
         ApiTokenTable(connection),
         jobs,
-        WebhookTable(connection),
-        PaymentTaskTable(connection),
+        WebhookTable(connection, jobs),
         BankTransactionTable(connection),
         TreasurySaleTable(connection),
         TreasuryTotalsTable(connection),
@@ -366,11 +363,11 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         NotificationTable(connection, jobs),
         EmailSubscriptionTable(connection),
         ListingReportTable(connection),
-        FeedSaleTable(connection),
+        FeedSaleTable(connection, jobs),
         GoalRoomTable(connection),
         RfqResponseTable(connection),
         OfferTable(connection),
-        PunchOutTable(connection),
+        PunchOutTable(connection, jobs),
     )
 
 

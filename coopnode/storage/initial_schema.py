@@ -563,8 +563,6 @@ CREATE TABLE feed_sales (
     location TEXT NOT NULL,
     quantity_change INTEGER NOT NULL,
     sold_at_ms INTEGER NOT NULL,
-    next_attempt_ms INTEGER NOT NULL,
-    attempts INTEGER NOT NULL,
     status TEXT NOT NULL,
     settled_ms INTEGER NOT NULL,
     remaining_stock TEXT NOT NULL,
@@ -819,7 +817,7 @@ CREATE TABLE punchout_orders (
     content BLOB NOT NULL
 ) STRICT;
 
--- The queue and log of cXML confirmations and ship notices.
+-- cXML confirmations and ship notices.
 CREATE TABLE punchout_documents (
     account_id INTEGER NOT NULL,
     number INTEGER NOT NULL,
@@ -830,15 +828,9 @@ CREATE TABLE punchout_documents (
     payload_id TEXT NOT NULL,
     created_at_ms INTEGER NOT NULL,
     request TEXT NOT NULL,
-    next_attempt_ms INTEGER,
-    attempts INTEGER NOT NULL,
-    last_attempt_ms INTEGER,
-    response_status INTEGER,
-    error TEXT NOT NULL,
     PRIMARY KEY (account_id, number)
 ) STRICT;
 CREATE INDEX punchout_documents_by_order ON punchout_documents (thread);
-CREATE INDEX punchout_documents_due ON punchout_documents (next_attempt_ms);
 
 -- Background jobs, and the items that background tasks have set aside.
 CREATE TABLE jobs (
@@ -876,23 +868,6 @@ CREATE TABLE webhook_endpoints (
     previous_secret BLOB,
     previous_until_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
-
--- The queue and log of outbound webhooks.
-CREATE TABLE webhook_deliveries (
-    endpoint TEXT NOT NULL,
-    event_id TEXT NOT NULL,
-    event_type TEXT NOT NULL,
-    created_at_ms INTEGER NOT NULL,
-    thread BLOB,
-    data TEXT NOT NULL,
-    next_attempt_ms INTEGER,
-    attempts INTEGER NOT NULL,
-    last_attempt_ms INTEGER,
-    response_status INTEGER,
-    error TEXT NOT NULL,
-    PRIMARY KEY (endpoint, event_id)
-) STRICT;
-CREATE INDEX webhook_deliveries_due ON webhook_deliveries (endpoint, next_attempt_ms);
 
 -- Stock reserved for quotes and orders.
 CREATE TABLE stock_reservations (
@@ -955,19 +930,6 @@ CREATE TABLE delivery_bookings (
     day TEXT NOT NULL
 ) STRICT;
 CREATE INDEX delivery_bookings_by_day ON delivery_bookings (method, day);
-
--- Sales to check with the seller's payment provider.
-CREATE TABLE payment_tasks (
-    thread BLOB PRIMARY KEY,
-    revision INTEGER NOT NULL,
-    changed_ms INTEGER NOT NULL,
-    next_check_ms INTEGER NOT NULL,
-    error TEXT NOT NULL,
-    refund_key TEXT NOT NULL,
-    refund_minor INTEGER NOT NULL,
-    refund_error TEXT NOT NULL
-) STRICT;
-CREATE INDEX payment_tasks_by_due ON payment_tasks (next_check_ms, changed_ms);
 
 -- Credits, and debits that may concern an order, from the member's bank statements.
 CREATE TABLE bank_transactions (

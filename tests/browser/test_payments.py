@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
+from coopnode.node import job_runner
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
 from coopnode.sales.cart.checkout import is_link_expected
@@ -35,6 +36,7 @@ IBAN = "DE89370400440532013000"
 async def stripe(monkeypatch: pytest.MonkeyPatch, network: ShopNetwork) -> AsyncIterator[StripeServer]:
     monkeypatch.setattr(stripe_reconciler, "MIN_INTERVAL_MS", 200)
     monkeypatch.setattr(stripe_reconciler, "MAX_INTERVAL_MS", 200)
+    monkeypatch.setattr(job_runner, "POLL_INTERVAL_S", 0.2)
     async with running_stripe(monkeypatch, network.coop.clock.now_ms) as server:
         yield server
 

@@ -10,13 +10,14 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from decimal import Decimal
 from functools import partial
 
+from coopnode.common.errors import NodeError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.integrations import deliveries
-from coopnode.integrations.deliveries import AttemptResult, SignedRequest
+from coopnode.core.jobs import JobResult
+from coopnode.integrations.deliveries import SignedRequest
 from coopnode.integrations.punchout import carts, connections, cxml_reader, cxml_writer, purchase_orders
 from coopnode.integrations.punchout.cxml_writer import DocumentStamp, LineStatus
 from coopnode.integrations.punchout.models import PunchOutError, PunchOutItem, PurchaseOrder
@@ -27,8 +28,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.orders import buyer_automation
 from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.punchout import PunchOutDocumentRow
-from coopnode.storage.tables.webhooks import DeliveryState
 
 CONFIRMATION = "confirmation"
 _Writer = Callable[[DocumentStamp, str], str]
@@ -48,6 +49,7 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
     connection = None if row is None else tx.punchout.get_connection(row.account_id)
     if row is None or connection is None or not connection.outbound_url:
         return
+    company = tx.companies.get(row.account_id)
     latest = {document.subject: document for document in tx.punchout.list_order_documents(thread_id)}
     for subject, write in _list_notices(tx, thread_id, order, purchase_orders.load_order(row)):
         digest, previous = hashlib.sha256(write(DocumentStamp("", 0), "").encode()).digest(), latest.get(subject)
@@ -56,7 +58,7 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
         stamp = create_stamp(mailbox.context)
         number = 1 + sum(document.number for document in tx.punchout.list_documents(row.account_id, 1))
         request = str(write(stamp, "" if previous is None else previous.payload_id))
-        tx.punchout.save_document(
+        tx.punchout.queue_document(
             PunchOutDocumentRow(
                 row.account_id,
                 number,
@@ -67,10 +69,9 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
                 stamp.payload_id,
                 stamp.at_ms,
                 request,
-                DeliveryState(0),
-            )
+            ),
+            "" if company is None else company.name,
         )
-        mailbox.post_commit.has_webhooks = True
 
 
 def _list_notices(
@@ -134,19 +135,12 @@ def _allocate(items: Sequence[PunchOutItem], quantities: Mapping[str, Decimal | 
 # Delivery
 
 
-def prepare_next(
-    tx: Transaction, context: NodeContext, account_id: int
-) -> tuple[PunchOutDocumentRow, SignedRequest | AttemptResult] | None:
-    """Return a company's next due document with its request, or with the reason why there can be none."""
-    document, connection = (
-        tx.punchout.get_next_due(account_id, context.env.now_ms()),
-        tx.punchout.get_connection(account_id),
-    )
-    if document is None:
-        return None
-    row = tx.punchout.get_order(document.cart_id)
+def build_request(tx: Transaction, context: NodeContext, job: JobRow) -> SignedRequest:
+    """Return the request that sends a job's document. Raises NodeError."""
+    document = {row.payload_id: row for row in tx.punchout.list_order_documents(job.subject_id)}[job.key]
+    row, connection = tx.punchout.get_order(document.cart_id), tx.punchout.get_connection(document.account_id)
     if row is None or connection is None or not connection.outbound_url:
-        return document, AttemptResult("No URL is set for confirmations and ship notices.")
+        raise NodeError("No URL is set for confirmations and ship notices.")
     secrets = (
         connections.decrypt_secret(context, secret) for secret in (connection.outbound_secret, connection.secret)
     )
@@ -155,19 +149,14 @@ def prepare_next(
         purchase_orders.load_order(row).envelope,
     )
     body = cxml_writer.write_request(stamp, envelope, next(filter(None, secrets), ""), document.request)
-    return document, SignedRequest(connection.outbound_url, {"Content-Type": cxml_writer.CONTENT_TYPE}, body.encode())
+    return SignedRequest(connection.outbound_url, {"Content-Type": cxml_writer.CONTENT_TYPE}, body.encode())
 
 
-def record_attempt(tx: Transaction, document: PunchOutDocumentRow, result: AttemptResult, now_ms: int) -> None:
-    """Log an attempt. It succeeded only if the response has a cXML status of 2xx; one of 4xx is final."""
-    is_final = False
-    if not result.error:
-        try:
-            code, text = cxml_reader.read_status(result.body)
-            error, is_final = "" if code // 100 == 2 else f"cXML status {code} {text[:100]}.", code // 100 == 4
-        except PunchOutError:
-            error = "The response is not a cXML response."
-        result = replace(result, error=error)
-    state = deliveries.compute_next_state(document.state, result, now_ms)
-    if tx.punchout.get_connection(document.account_id) is not None:
-        tx.punchout.save_document(replace(document, state=replace(state, next_attempt_ms=None) if is_final else state))
+def check_response(body: bytes) -> JobResult:
+    """Return the result of an attempt. It succeeded only with a cXML status of 2xx; one of 4xx is final."""
+    try:
+        code, text = cxml_reader.read_status(body)
+    except PunchOutError:
+        return JobResult(Message("The response is not a cXML response."))
+    cause = Message("cXML status {code} {text}.", code=str(code), text=truncate_input(text))
+    return JobResult() if code // 100 == 2 else JobResult(cause, is_final=code // 100 == 4)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-import logging
 from collections import defaultdict
 from dataclasses import replace
 from decimal import Decimal
@@ -16,6 +15,7 @@ from decimal import Decimal
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds import connectors, credentials, models
 from coopnode.inventory.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
@@ -26,13 +26,13 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.storage import Transaction
-from coopnode.storage.tables.sales_writeback import FeedSaleRow, FeedSaleStatus
+from coopnode.storage.tables.jobs import JobRow
+from coopnode.storage.tables.sales_writeback import WRITEBACK_JOB, FeedSaleRow, FeedSaleStatus
 
-log = logging.getLogger(__name__)
-INITIAL_BACKOFF_MS = 60_000
-MAX_BACKOFF_MS = 60 * 60_000
-"""The longest retry delay. Kept short, because the external shop may oversell until it learns of the sale."""
+RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, 3_600)
+"""Kept short, because the external shop may oversell until it learns of the sale."""
 GIVE_UP_AFTER_MS = 30 * 24 * 60 * 60_000
+"""An older sale waits for the operator once it fails. It is deducted from imported stock until it is discarded."""
 
 
 class SalesWriteback:
@@ -41,41 +41,14 @@ class SalesWriteback:
     def __init__(self, host: FeedHost, client: FeedHttpClient) -> None:
         self._host = host
         self._client = client
-        self._tasks: dict[str, asyncio.Task[None]] = {}
-        """Delivery tasks by feed name."""
         self._updated = asyncio.Condition()
-
-    async def poll(self) -> float | None:
-        """Start sending due sales to their feeds' sources. Return seconds until the next poll, or None if idle."""
-        now_ms = self._host.context.env.now_ms()
-        waits_s = []
-        for name, next_ms in (await self._host.read(lambda tx: tx.feed_sales.get_next_attempts())).items():
-            if name in self._tasks:
-                waits_s.append(MAX_BACKOFF_MS / 1_000)  # the running task checks for more before it exits
-            elif next_ms > now_ms:
-                waits_s.append((next_ms - now_ms) / 1_000)
-            else:
-                self._tasks[name] = asyncio.create_task(self._deliver_due(name), name=f"sales {name}")
-                self._tasks[name].add_done_callback(lambda _, name=name: self._tasks.pop(name))  # type: ignore[misc]
-                waits_s.append(INITIAL_BACKOFF_MS / 1_000)
-        return min(waits_s, default=None)
-
-    async def wait_idle(self) -> None:
-        """Wait until no sale is being sent to a feed's source system."""
-        while self._tasks:
-            await asyncio.gather(*self._tasks.values(), return_exceptions=True)
-
-    def stop(self) -> None:
-        """Stop sending sales to the feeds' source systems. Queued sales are resumed at the next start."""
-        for task in self._tasks.values():
-            task.cancel()
 
     async def wait_for_attempt(self, reference: str, timeout_s: float) -> FeedSaleRow | None:
         """Wait for the first attempt to send a sale to a feed's source, or a timeout; return the sale's state."""
         sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
         try:
             async with asyncio.timeout(timeout_s), self._updated:
-                while sale is not None and sale.status is FeedSaleStatus.PENDING and not sale.attempts:
+                while sale is not None and sale.status is FeedSaleStatus.PENDING and not sale.last_error:
                     await self._updated.wait()
                     sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
         except TimeoutError:
@@ -84,29 +57,19 @@ class SalesWriteback:
 
     # Delivery
 
-    async def _deliver_due(self, name: str) -> None:
-        """Send all of a feed's due sales to its source system."""
-        while True:
-            now_ms = self._host.context.env.now_ms()
-            sale = await self._host.read(lambda tx, now_ms=now_ms: tx.feed_sales.get_next_due(name, now_ms))  # type: ignore[misc]
-            if sale is None:
-                return
-            try:
-                result = await self._deliver(sale)
-            except SourceUnavailableError as error:
-                # The source is unavailable, so postpone its other sales too.
-                await self._save_result(_schedule_retry(sale, now_ms, error.message), postpone_others=True)
-                return
-            except NodeError as error:
-                result = _schedule_retry(sale, now_ms, error.message)
-            except Exception:  # one failure must not block the following sales
-                log.exception("Write-back of sale %s failed", sale.reference)
-                result = _schedule_retry(
-                    sale,
-                    now_ms,
-                    Message("This sale could not be sent to the source system. See the node's log for details."),
-                )
-            await self._save_result(result)
+    async def run_job(self, job: JobRow) -> JobResult | None:
+        """Send a sale to its feed's source system, unless it is settled."""
+        sale = await self._host.read(lambda tx: tx.feed_sales.get(job.key))
+        if sale is None or sale.status is not FeedSaleStatus.PENDING:
+            return None
+        try:
+            sale = await self._deliver(sale)
+        except NodeError as error:
+            await self._save_result(replace(sale, last_error=error.message))
+            is_old = self._host.context.env.now_ms() - sale.sold_at_ms > GIVE_UP_AFTER_MS
+            return JobResult(error.message, is_final=is_old, is_outage=isinstance(error, SourceUnavailableError))
+        await self._save_result(sale)
+        return None
 
     async def _deliver(self, sale: FeedSaleRow) -> FeedSaleRow:
         """Send one sale to the feed's source system and return its updated state. Raises NodeError."""
@@ -141,17 +104,12 @@ class SalesWriteback:
             last_error=next(filter(None, notes), None),
         )
 
-    async def _save_result(self, sale: FeedSaleRow, *, postpone_others: bool = False) -> None:
-        """Save the result of sending a sale to a feed's source, and publish the stock that the source reported.
-
-        With `postpone_others`, the feed's other sales wait until this one's next attempt.
-        """
+    async def _save_result(self, sale: FeedSaleRow) -> None:
+        """Save the result of sending a sale to a feed's source, and publish the stock that the source reported."""
         context = self._host.context
 
         def write(tx: Transaction) -> tuple[None, PostCommit]:
             tx.feed_sales.update(sale)
-            if postpone_others:
-                tx.feed_sales.postpone(sale.feed, sale.next_attempt_ms)
             return None, publish_remaining_stock(tx, context, sale) if sale.remaining_stock else PostCommit()
 
         await self._host.run_action(write)
@@ -201,11 +159,19 @@ def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]
     return [other for other in pending if (other.sku, other.location) == (sale.sku, sale.location)]
 
 
-def _schedule_retry(sale: FeedSaleRow, now_ms: int, message: Message) -> FeedSaleRow:
-    """Schedule another attempt to send a sale, with exponential backoff, or give up if the sale is too old."""
-    if now_ms - sale.sold_at_ms > GIVE_UP_AFTER_MS:
-        return replace(
-            sale, attempts=sale.attempts + 1, status=FeedSaleStatus.ABANDONED, settled_ms=now_ms, last_error=message
-        )
-    wait_ms = min(INITIAL_BACKOFF_MS * 2 ** min(sale.attempts, 10), MAX_BACKOFF_MS)
-    return replace(sale, attempts=sale.attempts + 1, next_attempt_ms=now_ms + wait_ms, last_error=message)
+def _abandon_sale(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    sale = tx.feed_sales.get(job.key)
+    if sale is not None and sale.status is FeedSaleStatus.PENDING:
+        tx.feed_sales.update(replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=context.env.now_ms()))
+
+
+JOB_KINDS = (
+    JobKind(
+        WRITEBACK_JOB,
+        Message("Stock update in the source system"),
+        lambda node, job: node.feeds.sales.run_job(job),
+        RETRY_DELAYS_S,
+        never_gives_up=True,
+        discard=_abandon_sale,
+    ),
+)

@@ -90,15 +90,13 @@ class FeedScheduler:
         finally:
             for task in self._runs.values():
                 task.cancel()
-            self.sales.stop()
             await self.wait_idle()
             await self._client.close()
 
     async def wait_idle(self) -> None:
-        """Wait until no feed is syncing and no sale is being sent to a feed's source."""
+        """Wait until no feed is syncing."""
         while self._runs:
             await asyncio.gather(*self._runs.values(), return_exceptions=True)
-        await self.sales.wait_idle()
 
     def wake(self, name: str = "", trigger: FeedTrigger = FeedTrigger.WEBHOOK, *, accept: bool = False) -> None:
         """Poll immediately, for example after a feed has changed. With a `name`, also queue a run of that feed."""
@@ -107,8 +105,8 @@ class FeedScheduler:
         self._wake.set()
 
     async def poll(self) -> float:
-        """Start the feeds that are due and send queued sales. Return the seconds until the next poll."""
-        wait_s = min(MAX_POLL_INTERVAL_S, await self.sales.poll() or MAX_POLL_INTERVAL_S)
+        """Start the feeds that are due. Return the seconds until the next poll."""
+        wait_s = MAX_POLL_INTERVAL_S
         for row in await self._host.read(lambda tx: tx.feeds.list_all()):
             if row.name in self._runs:
                 continue  # its completion wakes the scheduler
@@ -168,12 +166,10 @@ class FeedScheduler:
         """Queue a stock change for the system that a listing came from: -2 for two sold, 2 for two returned.
 
         Returns False if no feed owns the listing. Delivery is retried in the background; `reference` is the idempotency
-        key. A caller with an open transaction should instead use `tx.feed_sales.add` and then call `wake`.
+        key. A caller with an open transaction should instead use `tx.feed_sales.add`.
         """
         now_ms = self._host.context.env.now_ms()
-        is_queued = await self._host.write(lambda tx: tx.feed_sales.add(reference, sku, location, change, now_ms))
-        self.wake()
-        return is_queued
+        return await self._host.write(lambda tx: tx.feed_sales.add(reference, sku, location, change, now_ms))
 
     async def report_sale(self, request: ReportFeedSale) -> FeedSaleView:
         """Queue a sale for a feed's source system and wait briefly for the first attempt. Raises NotFoundError."""

@@ -33,7 +33,6 @@ from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
-from coopnode.storage.tables.jobs import JobStatus
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
@@ -204,7 +203,7 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
 def _retry_emails(tx: Transaction) -> None:
     """End the backoff of waiting emails. The scheduler starts again when the mail settings change."""
     for kind in (emails.EMAIL_JOB, emails.SIGN_IN_EMAIL_JOB, DeliveryChannel.EMAIL):
-        tx.jobs.restart(kind=kind, status=JobStatus.PENDING)
+        tx.jobs.end_backoff(kind=kind)
 
 
 async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: NotificationSource) -> None:

@@ -48,8 +48,7 @@ def publish_sale_events(mailbox: MessageBox, thread_id: bytes, order: OrderState
         # The ID stays the same if the message is recovered after a restore, so receivers can drop the repetition.
         event_id = f"msg_{event.message.message_id[:16].hex()}"
         event_type = ORDER_EVENT_TYPES.get(event.kind, OTHER_ORDER_EVENT_TYPE)
-        if mailbox.tx.webhooks.publish(WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id)):
-            mailbox.post_commit.has_webhooks = True
+        mailbox.tx.webhooks.publish(WebhookEvent(event_id, event_type, mailbox.context.env.now_ms(), thread_id))
         if event.kind in (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE):
             _index_documents(mailbox, thread_id, order, event.kind)
 

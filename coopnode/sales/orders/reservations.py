@@ -181,8 +181,8 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
-        if whole_units and tx.feed_sales.add(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms):
-            mailbox.post_commit.has_sales_to_report = True
+        if whole_units:
+            tx.feed_sales.add(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if rows:
         mailbox.post_commit.merge(own_records.publish_records(tx, context, rows))
     reservations = [

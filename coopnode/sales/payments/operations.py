@@ -59,9 +59,8 @@ def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMe
     configured, public_url = methods.load_payment_methods(tx), context.config.public_url.rstrip("/")
     problems = [
         StripeProblem(row.number or row.thread_id.hex(), message)
-        for task in tx.payment_tasks.list_failing()[:MAX_LISTED_PROBLEMS]
-        if (message := stripe_account.describe_problem(task))
-        and (row := tx.orders.get(task.thread_id, OrderSide.SELLER))
+        for thread_id, message in stripe_account.list_problems(tx)[:MAX_LISTED_PROBLEMS]
+        if (row := tx.orders.get(thread_id, OrderSide.SELLER))
     ]
     return PaymentMethodList(
         get_publication_status(tx, context),
@@ -77,9 +76,9 @@ def refund_card_payment(
 ) -> tuple[PriceSchema, PostCommit]:
     """Queue a refund through Stripe and return its amount."""
     mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order, task = recording.load_sale(mailbox, thread_id), tx.payment_tasks.get(thread_id)
+    order, task = recording.load_sale(mailbox, thread_id), stripe_account.get_task(tx, thread_id)
     check_version(order, request.expected_version)
-    if task is not None and task.refund_key:
+    if task.refund_key:
         raise InvalidInputError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
     refundable_minor = stripe_account.get_refundable_minor(order)
     if not refundable_minor:
@@ -94,7 +93,8 @@ def refund_card_payment(
             "Enter an amount above zero and up to {limit}.", limit=format_money(refundable_minor, order.currency)
         )
     stripe_account.request_check(mailbox, thread_id)
-    tx.payment_tasks.set_refund(thread_id, context.env.random_bytes(16).hex(), amount_minor, "")
+    refund_key = context.env.random_bytes(16).hex()
+    stripe_account.update_task(mailbox, thread_id, refund_key=refund_key, refund_minor=amount_minor, refund_error="")
     return PriceSchema.from_minor(amount_minor, order.currency), mailbox.post_commit
 
 

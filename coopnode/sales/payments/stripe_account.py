@@ -7,9 +7,11 @@ network or imports the Stripe library.
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from importlib.util import find_spec
+
+import msgspec
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
@@ -22,8 +24,10 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.payments import methods, status, views
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
 from coopnode.storage import Transaction
-from coopnode.storage.tables.payment_tasks import PaymentTask
+from coopnode.storage.tables.jobs import JobRow
 
+STRIPE_JOB = "stripe"
+"""Checks the order whose ID is its key. It repeats while the order awaits anything or was paid recently."""
 WEBHOOK_PATH = "/webhooks/stripe"
 RETURN_PATH = "/order/return"
 """Where buyers come back from the provider's page."""
@@ -36,6 +40,19 @@ class StripeCredentials:
 
     api_key: str = field(repr=False)
     webhook_secret: str = field(repr=False)
+
+
+class PaymentTask(msgspec.Struct, frozen=True):
+    """The payload of an order's job."""
+
+    thread_id: bytes
+    changed_ms: int = 0
+    """When a check was last requested."""
+    refund_key: str = ""
+    """The idempotency key of the refund that the seller has requested; "" if none is in progress."""
+    refund_minor: int = 0
+    refund_error: str = ""
+    """Why the last refund failed, or that the payment is disputed."""
 
 
 class StripeFailure(StrEnum):
@@ -74,14 +91,14 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
     tx.meta.set(
         _CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, _CREDENTIALS_KEY, context.env.random_bytes)
     )
-    for task in tx.payment_tasks.list_failing():
-        request_check(mailbox, task.thread_id)
+    for thread_id, _problem in list_problems(tx):
+        request_check(mailbox, thread_id)
 
 
 def delete_unused_credentials(tx: Transaction) -> None:
     """Delete the credentials once Stripe is no longer offered and no order needs them."""
     is_offered = any(method.kind == PaymentKind.STRIPE for method in methods.load_payment_methods(tx))
-    if not is_offered and tx.payment_tasks.get_next() is None:
+    if not is_offered and not tx.jobs.count(kind=STRIPE_JOB):
         tx.meta.set(_CREDENTIALS_KEY, None)
 
 
@@ -101,8 +118,30 @@ def watch_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
 
 def request_check(mailbox: MessageBox, thread_id: bytes) -> None:
     """Have an order checked with Stripe right after the transaction commits."""
-    mailbox.tx.payment_tasks.schedule(thread_id, mailbox.context.env.now_ms())
-    mailbox.post_commit.has_payment_tasks = True
+    tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
+    payload = msgspec.json.encode(msgspec.structs.replace(get_task(tx, thread_id), changed_ms=now_ms))
+    if job := tx.jobs.get(STRIPE_JOB, thread_id.hex()):  # the new revision keeps it due if it is running now
+        tx.jobs.save(replace(job, payload=payload, due_ms=0, revision=job.revision + 1))
+    else:
+        tx.jobs.add(JobRow(STRIPE_JOB, thread_id.hex(), now_ms, payload, subject_id=thread_id, origin="Stripe"))
+
+
+def get_task(tx: Transaction, thread_id: bytes) -> PaymentTask:
+    """Return the payload of an order's job, or an empty one."""
+    job = tx.jobs.get(STRIPE_JOB, thread_id.hex())
+    return PaymentTask(thread_id) if job is None else decode_task(job)
+
+
+def decode_task(job: JobRow) -> PaymentTask:
+    """Return the payload of a job."""
+    return msgspec.json.decode(job.payload, type=PaymentTask)
+
+
+def update_task(mailbox: MessageBox, thread_id: bytes, **changes: str | int) -> None:
+    """Change fields of `PaymentTask` in an order's job."""
+    if job := mailbox.tx.jobs.get(STRIPE_JOB, thread_id.hex()):
+        task = msgspec.structs.replace(decode_task(job), **changes)
+        mailbox.tx.jobs.save(replace(job, payload=msgspec.json.encode(task)))
 
 
 def get_refundable_minor(order: OrderState) -> int:
@@ -120,22 +159,33 @@ def build_stripe_status(tx: Transaction, thread_id: bytes, order: OrderState) ->
     """Return the seller's view of an order's Stripe payments, or None if it does not use Stripe."""
     if status.get_payment_kind(order) is not PaymentKind.STRIPE and not status.list_payment_links(order):
         return None
-    task = tx.payment_tasks.get(thread_id)
+    job, task = tx.jobs.get(STRIPE_JOB, thread_id.hex()), get_task(tx, thread_id)
     return StripeOrderStatus(
         PriceSchema.from_minor(get_refundable_minor(order), order.currency),
-        PriceSchema.from_minor(task.refund_minor, order.currency) if task and task.refund_key else None,
-        describe_problem(task) if task else None,
+        PriceSchema.from_minor(task.refund_minor, order.currency) if task.refund_key else None,
+        _describe_problem(job) if job else None,
     )
 
 
-def describe_problem(task: PaymentTask) -> Message | None:
-    """Return what went wrong when an order was last checked with Stripe, if anything."""
-    if task.error == StripeFailure.UNREACHABLE:
+def list_problems(tx: Transaction) -> list[tuple[bytes, Message]]:
+    """Return the orders whose last check or refund failed, newest first."""
+    jobs = tx.jobs.list_latest(tx.jobs.count(kind=STRIPE_JOB), kind=STRIPE_JOB)
+    return [(job.subject_id, problem) for job in jobs if (problem := _describe_problem(job))]
+
+
+def describe_failure(error: str) -> Message:
+    """Return why an order could not be checked, given a `StripeFailure` or any other text."""
+    if error == StripeFailure.UNREACHABLE:
         return Message("Stripe is not responding. This order is checked again automatically; no payment is lost.")
-    if task.error == StripeFailure.UNAUTHORIZED:
+    if error == StripeFailure.UNAUTHORIZED:
         return Message("Your Stripe API key is missing, invalid or lacks permissions. Enter it again under Payments.")
-    if task.error:
-        return Message("This order could not be checked with Stripe and will be retried: {detail}", detail=task.error)
+    return Message("This order could not be checked with Stripe and will be retried: {detail}", detail=error)
+
+
+def _describe_problem(job: JobRow) -> Message | None:
+    if job.cause is not None:
+        return job.cause
+    task = decode_task(job)
     if task.refund_error == StripeFailure.DISPUTED:
         return Message("The buyer has disputed this payment with their bank. Respond in Stripe's dashboard.")
     if task.refund_error:

@@ -12,16 +12,16 @@ or cut short by a crash is harmless:
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import logging
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import JobHost, JobKind, JobResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders import payments
@@ -29,7 +29,7 @@ from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.payments import recording, status, stripe_account
 from coopnode.sales.payments.recording import ReportedTransaction
-from coopnode.sales.payments.stripe_account import StripeFailure
+from coopnode.sales.payments.stripe_account import STRIPE_JOB, PaymentTask, StripeFailure, update_task
 from coopnode.sales.payments.stripe_models import (
     CheckoutSession,
     SessionState,
@@ -37,95 +37,44 @@ from coopnode.sales.payments.stripe_models import (
     StripeDispute,
     StripeRefund,
 )
-from coopnode.storage import StorageError, Transaction
-from coopnode.storage.tables.payment_tasks import PaymentTask
+from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
 
 if TYPE_CHECKING:
     from coopnode.sales.payments.stripe_gateway import StripeGateway
 
-T = TypeVar("T")
-log = logging.getLogger(__name__)
 MIN_INTERVAL_MS, MAX_INTERVAL_MS = 5_000, 30 * 60_000
 """An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these."""
 FOLLOW_UP_MS = 180 * status.DAY_MS
 """How long a paid order is still checked for refunds and chargebacks. Buyers usually have 120 days to dispute."""
 MAX_LINKS_PER_ORDER = 20
 """Keeps a buyer from using up the seller's messages for the order, which are needed to record payments."""
-_MAX_SLEEP_S = 60.0
+RETRY_DELAYS_S = (*12 * [5], 60)
+"""The shortest waits after a failure."""
 _MAX_ERROR_CHARS = 300
 
 
-class ReconcilerHost(Protocol):
-    """The part of the node runtime that the reconciler uses."""
-
-    url: str
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def read(self, function: Callable[[Transaction], T], /) -> T:
-        """Run `function` in a read snapshot."""
-
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run `action` in a write transaction, then its post-commit work."""
-
-
 class StripeReconciler:
-    """Works through the queue of orders to check with Stripe, one at a time."""
+    """Checks orders with Stripe."""
 
-    def __init__(self, host: ReconcilerHost) -> None:
+    def __init__(self, host: JobHost) -> None:
         self._host = host
-        self._wake = asyncio.Event()
 
-    def wake(self) -> None:
-        """Look at the queue now."""
-        self._wake.set()
-
-    async def run_forever(self) -> None:
-        """Check orders as they fall due, until canceled."""
-        while True:
-            self._wake.clear()
-            wait_s = await self.run_due()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(wait_s):
-                    await self._wake.wait()
-
-    async def run_due(self) -> float:
-        """Check all orders that are due, and return the seconds until the next call."""
-        while (task := await self._host.read(lambda tx: tx.payment_tasks.get_next())) is not None:
-            wait_ms = task.next_check_ms - self._host.context.env.now_ms()
-            if wait_ms > 0:
-                return min(wait_ms / 1_000, _MAX_SLEEP_S)
-            await self._run_task(task)
-        return _MAX_SLEEP_S
-
-    async def _run_task(self, task: PaymentTask) -> None:
-        sessions: list[CheckoutSession] = []
-        is_waiting, error = True, ""
+    async def run_job(self, job: JobRow) -> JobResult:
+        """Check an order, and return when to do so again."""
+        task, cause = stripe_account.decode_task(job), None
         try:
             sessions, is_waiting = await self._reconcile(task)
-        except StorageError:
-            raise
         except (StripeCallError, NodeError) as failure:
-            error = str(failure)[:_MAX_ERROR_CHARS]
-            if error != task.error:
-                log.warning("could not check order %s with Stripe: %s", task.thread_id.hex(), error)
-        except Exception:  # an unexpected response must not stop the node or the other orders
-            log.exception("could not check order %s with Stripe", task.thread_id.hex())
-            error = StripeFailure.UNREACHABLE
+            sessions, is_waiting, cause = [], True, stripe_account.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
         now_ms = self._host.context.env.now_ms()
-        age_ms, next_check_ms = now_ms - task.changed_ms, None
+        age_ms = now_ms - task.changed_ms
         if is_waiting:
-            next_check_ms = now_ms + min(max(age_ms // 10, MIN_INTERVAL_MS), MAX_INTERVAL_MS)
-        elif age_ms < FOLLOW_UP_MS and any(session.state is SessionState.PAID for session in sessions):
-            next_check_ms = now_ms + max(age_ms // 30, status.DAY_MS)
-
-        def finish(mailbox: MessageBox) -> None:
-            mailbox.tx.payment_tasks.finish(task, next_check_ms, error)
-            stripe_account.delete_unused_credentials(mailbox.tx)
-
-        await self._write(finish)
+            return JobResult(cause, next_ms=now_ms + min(max(age_ms // 10, MIN_INTERVAL_MS), MAX_INTERVAL_MS))
+        if age_ms < FOLLOW_UP_MS and any(session.state is SessionState.PAID for session in sessions):
+            return JobResult(next_ms=now_ms + max(age_ms // 30, status.DAY_MS))
+        await self._host.write(_stop_checking, job)
+        return JobResult()
 
     async def _reconcile(self, task: PaymentTask) -> tuple[list[CheckoutSession], bool]:
         """Bring one order up to date. Return its sessions, and whether any outcome is still expected."""
@@ -226,7 +175,9 @@ class StripeReconciler:
             return
         if sum(refund.amount_minor for refund in own if refund.has_succeeded) < task.refund_minor:
             error = error or next((refund.failure for refund in own if refund.failure), "charge_already_refunded")
-        await self._write(lambda mailbox: mailbox.tx.payment_tasks.set_refund(task.thread_id, "", 0, error))
+        await self._write(
+            lambda mailbox: update_task(mailbox, task.thread_id, refund_key="", refund_minor=0, refund_error=error)
+        )
 
     def _get_return_url(self, order: OrderState) -> str:
         requested = str((order.request or {}).get("return_url", ""))
@@ -288,7 +239,7 @@ def _record_refunds(mailbox: MessageBox, thread_id: bytes, refunds: Sequence[Str
         elif refund.failure and payments.has_payment(recording.load_sale(mailbox, thread_id), refund.refund_id):
             reversal = replace(transaction, payment_id=f"{refund.refund_id}/failed", amount_minor=-refund.amount_minor)
             if recording.record_refund(mailbox, thread_id, reversal):
-                mailbox.tx.payment_tasks.set_refund_error(thread_id, refund.failure)
+                update_task(mailbox, thread_id, refund_error=refund.failure)
 
 
 def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[StripeDispute]) -> None:
@@ -310,6 +261,30 @@ def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[S
         if amount_minor:
             transaction = ReportedTransaction(payment_id, amount_minor, dispute.currency, PaymentKind.STRIPE.value)
             recording.record_payment(mailbox, thread_id, transaction)
-    task, is_open = mailbox.tx.payment_tasks.get(thread_id), any(dispute.is_open for dispute in disputes)
-    if is_open or (task is not None and task.refund_error == StripeFailure.DISPUTED):
-        mailbox.tx.payment_tasks.set_refund_error(thread_id, StripeFailure.DISPUTED if is_open else "")
+    task, is_open = stripe_account.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
+    if is_open or task.refund_error == StripeFailure.DISPUTED:
+        update_task(mailbox, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
+
+
+def _stop_checking(tx: Transaction, job: JobRow) -> None:
+    tx.jobs.delete(job_id=job.job_id, revision=job.revision)
+    stripe_account.delete_unused_credentials(tx)
+
+
+def _discard(tx: Transaction, _context: NodeContext, job: JobRow) -> None:
+    if stripe_account.decode_task(job).refund_key:
+        raise NodeError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
+    _stop_checking(tx, job)
+
+
+JOB_KINDS = (
+    JobKind(
+        STRIPE_JOB,
+        Message("Card payment check"),
+        lambda host, job: StripeReconciler(host).run_job(job),
+        RETRY_DELAYS_S,
+        max_workers=3,
+        never_gives_up=True,
+        discard=_discard,
+    ),
+)

@@ -134,6 +134,7 @@ class CompanyTable:
         """Delete what this class stores for a company, its PunchOut data and its requests for quotation."""
         for table in (*_COMPANY_TABLES, *_INTEGRATION_TABLES):
             self._db.execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
+        self._db.execute("DELETE FROM jobs WHERE kind = 'punchout' AND destination = ?", (str(account_id),))
 
     # Users
 

@@ -79,6 +79,7 @@ class FeedTable:
             ("feed_sales", "feed"),
         ):
             self._db.execute(f"DELETE FROM {table} WHERE {column} = ?", (name,))
+        self._db.execute("DELETE FROM jobs WHERE kind = 'stock_writeback' AND destination = ?", (name,))
 
     # Record ownership
 

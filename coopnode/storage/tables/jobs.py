@@ -78,6 +78,7 @@ class JobTable:
 
     def save(self, job: JobRow) -> None:
         """Overwrite a stored job."""
+        self.has_new_work |= job.status is JobStatus.PENDING and not job.due_ms
         assignments = ", ".join(f"{name} = ?" for name in _FIELDS[:-1])
         self._db.execute(f"UPDATE jobs SET {assignments} WHERE job_id = ?", (*_encode(job), job.job_id))
 
@@ -123,6 +124,12 @@ class JobTable:
         self.has_new_work = True
         changes = "status = 'pending', due_ms = 0, attempts = 0"
         return self._db.execute(f"UPDATE jobs SET {changes} WHERE {_match(filters)}", tuple(filters.values())).rowcount
+
+    def end_backoff(self, **filters: object) -> None:
+        """Make the matching pending jobs due now."""
+        self.has_new_work = True
+        sql = f"UPDATE jobs SET due_ms = 0 WHERE status = 'pending' AND {_match(filters)}"
+        self._db.execute(sql, tuple(filters.values()))
 
     def postpone(self, kind: str, destination: str, until_ms: int) -> None:
         """Run none of a destination's queued jobs before *until_ms*."""

@@ -5,13 +5,10 @@ from __future__ import annotations
 import sqlite3
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.tables.webhooks import DeliveryState
+from coopnode.storage.tables.jobs import JobRow, JobTable
 
-_IS_NEXT = (
-    "next_attempt_ms <= ? AND NOT EXISTS (SELECT 1 FROM punchout_documents earlier WHERE earlier.thread = own.thread"
-    " AND earlier.number < own.number AND (earlier.next_attempt_ms IS NOT NULL OR earlier.error <> ''))"
-)
-"""A document waits for the earlier ones about the same order, which it may refer to."""
+PUNCHOUT_JOB = "punchout"
+"""Sends a document. Its key is the payload ID, and its destination the account ID. It is gone once that is done."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,14 +53,13 @@ class PunchOutDocumentRow:
     created_at_ms: int
     request: str
     """The XML inside `Request`."""
-    state: DeliveryState
 
 
 class PunchOutTable:
     """Access to the `punchout_*` tables."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
+        self._db, self._jobs = connection, jobs
 
     def save_connection(self, connection: PunchOutConnectionRow) -> None:
         """Insert or replace a company's connection."""
@@ -85,6 +81,7 @@ class PunchOutTable:
         """Delete a company's connection, sessions and documents. Its orders stay, so that none is accepted twice."""
         for table in ("punchout_connections", "punchout_sessions", "punchout_documents"):
             self._db.execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
+        self._jobs.delete(kind=PUNCHOUT_JOB, destination=str(account_id))
 
     # Sessions
 
@@ -122,10 +119,24 @@ class PunchOutTable:
 
     # Documents
 
-    def save_document(self, document: PunchOutDocumentRow) -> None:
-        """Insert or replace a document."""
-        *fields, state = astuple(document)
-        self._db.execute(f"INSERT OR REPLACE INTO punchout_documents VALUES ({', '.join('?' * 14)})", (*fields, *state))
+    def queue_document(self, document: PunchOutDocumentRow, company_name: str) -> None:
+        """Store a document and queue it behind the earlier ones about the same order, which it may refer to."""
+        self._db.execute(f"INSERT INTO punchout_documents VALUES ({', '.join('?' * 9)})", astuple(document))
+        self._jobs.add(
+            JobRow(
+                PUNCHOUT_JOB,
+                document.payload_id,
+                document.created_at_ms,
+                destination=str(document.account_id),
+                ordering_key=f"{PUNCHOUT_JOB} {document.thread_id.hex()}",
+                subject_id=document.thread_id,
+                origin=company_name,
+            )
+        )
+
+    def delete_document(self, thread_id: bytes, payload_id: str) -> None:
+        """Delete a document that will not be sent."""
+        self._db.execute("DELETE FROM punchout_documents WHERE thread = ? AND payload_id = ?", (thread_id, payload_id))
 
     def list_documents(self, account_id: int, limit: int) -> list[PunchOutDocumentRow]:
         """Return a company's latest documents, newest first."""
@@ -135,22 +146,10 @@ class PunchOutTable:
         """Return the documents about one seller's order, oldest first."""
         return self._select("thread = ? ORDER BY number", thread_id)
 
-    def list_due_accounts(self, now_ms: int) -> list[int]:
-        """Return the companies that have a document to send now."""
-        sql = f"SELECT DISTINCT account_id FROM punchout_documents own WHERE {_IS_NEXT} ORDER BY account_id"
-        return [row[0] for row in self._db.execute(sql, (now_ms,))]
-
-    def get_next_due(self, account_id: int, now_ms: int) -> PunchOutDocumentRow | None:
-        """Return a company's next document to send, or None."""
-        return next(
-            iter(self._select(f"account_id = ? AND {_IS_NEXT} ORDER BY number LIMIT 1", account_id, now_ms)), None
-        )
-
     def requeue(self, account_id: int) -> None:
-        """Start again with all of a company's documents whose last attempt failed."""
-        sql = "UPDATE punchout_documents SET next_attempt_ms = 0, attempts = 0 WHERE account_id = ? AND error <> ''"
-        self._db.execute(sql, (account_id,))
+        """Start again with all of a company's unsent documents."""
+        self._jobs.restart(kind=PUNCHOUT_JOB, destination=str(account_id))
 
     def _select(self, condition: str, *values: object) -> list[PunchOutDocumentRow]:
-        rows = self._db.execute(f"SELECT * FROM punchout_documents own WHERE {condition}", values)
-        return [PunchOutDocumentRow(*row[:9], state=DeliveryState(*row[9:])) for row in rows]  # type: ignore[misc]
+        rows = self._db.execute(f"SELECT * FROM punchout_documents WHERE {condition}", values)
+        return [PunchOutDocumentRow(*row) for row in rows]

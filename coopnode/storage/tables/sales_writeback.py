@@ -1,4 +1,4 @@
-"""Outbox of sales to report to the external systems that listings were imported from.
+"""Sales to report to the external systems that listings were imported from.
 
 Each sale has a stable reference (its idempotency key), and is recorded in the transaction that makes the sale.
 """
@@ -11,7 +11,10 @@ from enum import StrEnum
 
 from coopnode.common.i18n import Message
 from coopnode.storage.tables.feeds import decode_error, encode_error
+from coopnode.storage.tables.jobs import JobRow, JobTable
 
+WRITEBACK_JOB = "stock_writeback"
+"""Reports a sale. Its key is the sale's reference, and its destination the feed."""
 RETENTION_MS = 400 * 24 * 60 * 60 * 1_000
 """How long a settled sale is retained for deduplication."""
 
@@ -37,9 +40,6 @@ class FeedSaleRow:
     location: str
     quantity_change: int
     sold_at_ms: int
-    next_attempt_ms: int = 0
-    """When the next attempt to report the sale is due."""
-    attempts: int = 0
     status: FeedSaleStatus = FeedSaleStatus.PENDING
     settled_ms: int = 0
     remaining_stock: str = ""
@@ -51,8 +51,8 @@ class FeedSaleRow:
 class FeedSaleTable:
     """Access to the `feed_sales` table."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
+        self._db, self._jobs = connection, jobs
 
     def add(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:
         """Queue a sale for reporting to the system that its listing was imported from. Idempotent.
@@ -62,15 +62,14 @@ class FeedSaleTable:
         if self.get(reference) is not None:
             return True
         self._db.execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
-        return (
-            self._db.execute(
-                "INSERT INTO feed_sales"
-                " SELECT ?, feed, remote_id, ?, ?, ?, ?, 0, 0, 'pending', 0, '', NULL FROM feed_records"
-                " WHERE collection = 'listing' AND key = ?",
-                (reference, sku, location, quantity_change, now_ms, sku.encode()),
-            ).rowcount
-            > 0
+        self._db.execute(
+            "INSERT INTO feed_sales SELECT ?, feed, remote_id, ?, ?, ?, ?, 'pending', 0, '', NULL FROM feed_records"
+            " WHERE collection = 'listing' AND key = ?",
+            (reference, sku, location, quantity_change, now_ms, sku.encode()),
         )
+        if sale := self.get(reference):
+            self._jobs.add(JobRow(WRITEBACK_JOB, reference, now_ms, destination=sale.feed, origin=sale.feed))
+        return sale is not None
 
     def get(self, reference: str) -> FeedSaleRow | None:
         """Return the sale with this reference (idempotency key), or None."""
@@ -80,24 +79,8 @@ class FeedSaleTable:
     def update(self, sale: FeedSaleRow) -> None:
         """Record the result of an attempt to report a sale to the external system."""
         self._db.execute(
-            "UPDATE feed_sales SET next_attempt_ms = ?, attempts = ?, status = ?, settled_ms = ?, "
-            "remaining_stock = ?, last_error = ?"
-            " WHERE reference = ?",
-            (
-                sale.next_attempt_ms,
-                sale.attempts,
-                sale.status,
-                sale.settled_ms,
-                sale.remaining_stock,
-                encode_error(sale.last_error),
-                sale.reference,
-            ),
-        )
-
-    def get_next_attempts(self) -> dict[str, int]:
-        """Return, for each import feed with unreported sales, when the next attempt to report one is due."""
-        return dict(
-            self._db.execute("SELECT feed, min(next_attempt_ms) FROM feed_sales WHERE status = 'pending' GROUP BY feed")
+            "UPDATE feed_sales SET status = ?, settled_ms = ?, remaining_stock = ?, last_error = ? WHERE reference = ?",
+            (sale.status, sale.settled_ms, sale.remaining_stock, encode_error(sale.last_error), sale.reference),
         )
 
     def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, Message | None]]:
@@ -106,27 +89,11 @@ class FeedSaleTable:
         A feed is included once one of its sales has failed at least *min_attempts* times.
         """
         rows = self._db.execute(
-            "SELECT feed, count(*), max(last_error) FROM feed_sales WHERE status = 'pending'"
-            " GROUP BY feed HAVING max(attempts) >= ? ORDER BY feed",
-            (min_attempts,),
+            "SELECT destination, count(*), max(cause) FROM jobs WHERE kind = ?"
+            " GROUP BY destination HAVING max(attempts) >= ? ORDER BY destination",
+            (WRITEBACK_JOB, min_attempts),
         )
         return [(feed_name, count, decode_error(error)) for feed_name, count, error in rows]
-
-    def get_next_due(self, feed_name: str, now_ms: int) -> FeedSaleRow | None:
-        """Return an import feed's oldest sale that is due to be reported to its external system, or None."""
-        row = self._db.execute(
-            "SELECT * FROM feed_sales WHERE status = 'pending' AND feed = ? AND next_attempt_ms <= ?"
-            " ORDER BY sold_at_ms, rowid LIMIT 1",
-            (feed_name, now_ms),
-        ).fetchone()
-        return None if row is None else _parse_row(row)
-
-    def postpone(self, feed_name: str, until_ms: int) -> None:
-        """Postpone reporting all pending sales of an import feed, because its external system is unreachable."""
-        self._db.execute(
-            "UPDATE feed_sales SET next_attempt_ms = ? WHERE status = 'pending' AND feed = ? AND next_attempt_ms < ?",
-            (until_ms, feed_name, until_ms),
-        )
 
     def list_unreported(self, feed_name: str, since_ms: int) -> list[FeedSaleRow]:
         """Return an import feed's sales that were not yet reported to its external system at *since_ms*.
@@ -149,6 +116,6 @@ class FeedSaleTable:
         return [_parse_row(row) for row in rows]
 
 
-def _parse_row(row: tuple[str, str, str, str, str, int, int, int, int, str, int, str, str | None]) -> FeedSaleRow:
-    status, settled_ms, remaining_stock, last_error = row[9:]
-    return FeedSaleRow(*row[:9], FeedSaleStatus(status), settled_ms, remaining_stock, decode_error(last_error))
+def _parse_row(row: tuple[str, str, str, str, str, int, int, str, int, str, str | None]) -> FeedSaleRow:
+    status, settled_ms, remaining_stock, last_error = row[7:]
+    return FeedSaleRow(*row[:7], FeedSaleStatus(status), settled_ms, remaining_stock, decode_error(last_error))

@@ -1,6 +1,6 @@
-"""Outbound webhooks: endpoints, and deliveries, which are both the queue and the log.
+"""Outbound webhooks: endpoints, and deliveries, which are jobs.
 
-A delivery names its order instead of copying it, so this table never holds a customer's data.
+A delivery names its order instead of copying it, so it never holds a customer's data.
 """
 
 from __future__ import annotations
@@ -8,7 +8,13 @@ from __future__ import annotations
 import sqlite3
 from dataclasses import astuple, dataclass
 from fnmatch import fnmatchcase
+from functools import partial
 
+import msgspec
+
+from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
+
+WEBHOOK_JOB = "webhook"
 NOTIFICATION_EVENT = "notification"
 """The event type of the messages that the operator also gets by email."""
 
@@ -43,40 +49,16 @@ class WebhookEvent:
     """The JSON data of any other event."""
 
 
-@dataclass(frozen=True, slots=True)
-class DeliveryState:
-    """The outcome of the attempts to deliver an event."""
-
-    next_attempt_ms: int | None
-    """None once the event is delivered or given up."""
-    attempts: int = 0
-    last_attempt_ms: int | None = None
-    response_status: int | None = None
-    error: str = ""
-    """Why the last attempt failed; "" if it did not."""
-
-
-@dataclass(frozen=True, slots=True)
-class WebhookDeliveryRow:
-    """An event on its way to one endpoint."""
-
-    endpoint: str
-    event: WebhookEvent
-    state: DeliveryState
-
-
-_COLUMNS = (
-    "endpoint, event_id, event_type, created_at_ms, thread, data,"
-    " next_attempt_ms, attempts, last_attempt_ms, response_status, error"
-)
-_IS_FAILED = "next_attempt_ms IS NULL AND error <> ''"
+def decode_event(job: JobRow) -> WebhookEvent:
+    """Return the event that a job delivers. The job's destination is the name of the endpoint."""
+    return msgspec.json.decode(job.payload, type=WebhookEvent)
 
 
 class WebhookTable:
-    """Access to the `webhook_endpoints` and `webhook_deliveries` tables."""
+    """Access to the `webhook_endpoints` table and its jobs."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
+        self._db, self._jobs = connection, jobs
 
     # Endpoints
 
@@ -103,66 +85,37 @@ class WebhookTable:
 
     def delete_endpoint(self, name: str) -> None:
         """Delete an endpoint with its deliveries."""
-        self._db.execute("DELETE FROM webhook_deliveries WHERE endpoint = ?", (name,))
+        self._jobs.delete(kind=WEBHOOK_JOB, destination=name)
         self._db.execute("DELETE FROM webhook_endpoints WHERE name = ?", (name,))
 
     # Deliveries
 
-    def publish(self, event: WebhookEvent) -> bool:
-        """Queue an event for all its subscribers, and return whether it has any."""
-        subscribers = self.list_subscribers(event.event_type)
-        for endpoint in subscribers:
+    def publish(self, event: WebhookEvent) -> None:
+        """Queue an event for all its subscribers."""
+        for endpoint in self.list_subscribers(event.event_type):
             self.enqueue(endpoint, event)
-        return bool(subscribers)
 
     def enqueue(self, endpoint: str, event: WebhookEvent) -> None:
         """Queue an event for one endpoint, unless its ID is already queued or logged there."""
-        self._db.execute(
-            f"INSERT OR IGNORE INTO webhook_deliveries ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, 0, 0, NULL, NULL, '')",
-            (endpoint, *astuple(event)),
+        key, payload = f"{endpoint} {event.event_id}", msgspec.json.encode(event)
+        self._jobs.add(
+            JobRow(
+                WEBHOOK_JOB,
+                key,
+                event.created_at_ms,
+                payload,
+                endpoint,
+                subject_id=event.thread_id or b"",
+                origin=endpoint,
+            )
         )
-
-    def get_next_due(self, endpoint: str, now_ms: int) -> WebhookDeliveryRow | None:
-        """Return an endpoint's next due delivery. First attempts come in the order of the events, before retries."""
-        rows = self._select(
-            "endpoint = ? AND next_attempt_ms <= ? ORDER BY next_attempt_ms, rowid LIMIT 1", (endpoint, now_ms)
-        )
-        return rows[0] if rows else None
-
-    def list_deliveries(self, endpoint: str, limit: int, *, only_failed: bool) -> list[WebhookDeliveryRow]:
-        """Return the latest deliveries to an endpoint, or with "" to any, newest first."""
-        condition = f"? IN ('', endpoint) AND {_IS_FAILED}" if only_failed else "? IN ('', endpoint)"
-        return self._select(f"{condition} ORDER BY rowid DESC LIMIT ?", (endpoint, limit))
 
     def count_undelivered(self, endpoint: str) -> tuple[int, int]:
         """Return how many of an endpoint's deliveries are pending, and how many have been given up."""
-        pending, failed = self._db.execute(
-            f"SELECT count(next_attempt_ms), count(CASE WHEN {_IS_FAILED} THEN 1 END)"
-            " FROM webhook_deliveries WHERE endpoint = ?",
-            (endpoint,),
-        ).fetchone()
-        return int(pending), int(failed)
-
-    def set_state(self, endpoint: str, event_id: str, state: DeliveryState) -> None:
-        """Record the outcome of an attempt."""
-        self._db.execute(
-            "UPDATE webhook_deliveries SET next_attempt_ms = ?, attempts = ?, last_attempt_ms = ?,"
-            " response_status = ?, error = ? WHERE endpoint = ? AND event_id = ?",
-            (*astuple(state), endpoint, event_id),
-        )
+        count = partial(self._jobs.count, kind=WEBHOOK_JOB, destination=endpoint)
+        return count(status=JobStatus.PENDING), count(status=JobStatus.FAILED)
 
     def requeue(self, endpoint: str, event_id: str) -> int:
         """Restart the delivery of an event, or with "" of all that were given up. Returns their number."""
-        condition, values = ("event_id = ?", (endpoint, event_id)) if event_id else (_IS_FAILED, (endpoint,))
-        return self._db.execute(
-            f"UPDATE webhook_deliveries SET next_attempt_ms = 0, attempts = 0 WHERE endpoint = ? AND {condition}",
-            values,
-        ).rowcount
-
-    def delete_before(self, at_ms: int) -> None:
-        """Delete the deliveries of events older than *at_ms*, delivered or not."""
-        self._db.execute("DELETE FROM webhook_deliveries WHERE created_at_ms < ?", (at_ms,))
-
-    def _select(self, condition: str, values: tuple[object, ...]) -> list[WebhookDeliveryRow]:
-        rows = self._db.execute(f"SELECT {_COLUMNS} FROM webhook_deliveries WHERE {condition}", values)
-        return [WebhookDeliveryRow(row[0], WebhookEvent(*row[1:6]), DeliveryState(*row[6:])) for row in rows]
+        filters = {"key": f"{endpoint} {event_id}"} if event_id else {"status": JobStatus.FAILED}
+        return self._jobs.restart(kind=WEBHOOK_JOB, destination=endpoint, **filters)

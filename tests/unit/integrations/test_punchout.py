@@ -12,11 +12,13 @@ import pytest
 
 from coopnode.accounts.companies import registration, transfer
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.integrations.deliveries import AttemptResult, SignedRequest
+from coopnode.integrations.deliveries import SignedRequest
 from coopnode.integrations.punchout import carts, connections, cxml_reader, notices, purchase_orders
 from coopnode.integrations.punchout.connections import ConnectionSettings
 from coopnode.integrations.punchout.models import PunchOutError
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.node.job_runner import record_result
+from coopnode.node.registry import get_job_kind
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage.tables.punchout import PunchOutConnectionRow
 from tests.support import cxml
@@ -69,19 +71,19 @@ def send_document(env: CompanyEnvironment, document: str) -> str:
     return env.act(purchase_orders.receive_order, env.company, cxml_reader.read_order(element, envelope), {})
 
 
-def attempt(env: CompanyEnvironment, result: AttemptResult) -> bytes | None:
-    """Deliver the next due document with this result, and return its body."""
-    due = env.call(notices.prepare_next, env.company.account_id)
-    if due is None:
+def attempt(env: CompanyEnvironment, response: bytes) -> bytes | None:
+    """Deliver the next due document with this response, and return its body."""
+    now_ms = env.call(lambda _tx, context: context.env.now_ms())
+    job = env.call(lambda tx, _context: tx.jobs.get_next_due("punchout", str(env.company.account_id), now_ms, ()))
+    if job is None:
         return None
-    document, request = due
-    assert isinstance(request, SignedRequest)
-    env.call(lambda tx, context: notices.record_attempt(tx, document, result, context.env.now_ms()))
+    request: SignedRequest = env.call(notices.build_request, job)
+    env.call(lambda tx, _: record_result(tx, get_job_kind(job.kind), job, notices.check_response(response), now_ms))
     return request.body
 
 
 def take_documents(env: CompanyEnvironment) -> list[Any]:
-    return [cxml.validate(body) for body in iter(lambda: attempt(env, AttemptResult("", 200, body=OK)), None)]
+    return [cxml.validate(body) for body in iter(lambda: attempt(env, OK), None)]
 
 
 def list_statuses(*documents: Any) -> list[tuple[str, str, str]]:
@@ -195,17 +197,17 @@ def test_documents_are_retried_unchanged_and_in_order(env: CompanyEnvironment) -
     send(env, write_items(env, (20,), (30,), (40,)))
     env.shop.send_event("anna", env.list_sales()[0]["id"], "shipment")
     bodies = []
-    for result in (AttemptResult("Status 503.", 503), AttemptResult("", 200, body=b"<html/>")):
+    for result in (OK.replace(b"200", b"503"), b"<html/>"):
         bodies.append(attempt(env, result))
         assert attempt(env, result) is None
         env.shop.net.clock.tick(10)
-    bodies.append(attempt(env, AttemptResult("", 200, body=OK.replace(b"200", b"401"))))
+    bodies.append(attempt(env, OK.replace(b"200", b"401")))
     env.shop.net.clock.tick(24 * 60)
-    assert attempt(env, AttemptResult()) is None, "a 4xx status is final, and the ship notice keeps waiting"
+    assert attempt(env, OK) is None, "a 4xx status is final, and the ship notice keeps waiting"
     env.call(lambda tx, _context: tx.punchout.requeue(env.company.account_id))
-    bodies.append(attempt(env, AttemptResult("", 200, body=OK)))
+    bodies.append(attempt(env, OK))
     assert len(set(bodies)) == 1
-    assert b"<ShipNoticeRequest>" in (attempt(env, AttemptResult("", 200, body=OK)) or b"")
+    assert b"<ShipNoticeRequest>" in (attempt(env, OK) or b"")
 
 
 def test_settings_are_checked_and_deleted_with_the_company(env: CompanyEnvironment) -> None:

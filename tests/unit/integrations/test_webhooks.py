@@ -56,9 +56,9 @@ async def wait_for_attempts(node: NodeRuntime, count: int) -> list[WebhookDelive
     """Wait until the log shows this many attempts in all, and return it."""
 
     def count_attempts(tx: Any) -> int:
-        return sum(row.state.attempts for row in tx.webhooks.list_deliveries("", 100, only_failed=False))
+        return sum(job.attempts for job in tx.jobs.list_latest(100, kind="webhook"))
 
-    node.webhooks.wake()
+    node.jobs.wake()
     await wait_until(lambda: node.context.database.read(count_attempts) == count)
     return (await node.execute(ListWebhookDeliveries())).deliveries
 

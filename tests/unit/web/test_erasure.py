@@ -25,7 +25,7 @@ MARK = "zqxj"
 """Part of everything that the guest types."""
 EMAIL = f"{MARK}@example.org"
 CUSTOMER = {name: f"{name} {MARK}" for name in ("name", "phone", "shipping_street", "shipping_city")}
-USED_TABLES = ("webhook_deliveries", "idempotency_keys", "audit_log", "listing_reports", "notifications")
+USED_TABLES = ("jobs", "idempotency_keys", "audit_log", "listing_reports", "notifications")
 
 
 async def act_as_guest(node: RunningNode) -> None:

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from aiohttp import web
 
@@ -22,6 +22,8 @@ from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
+from coopnode.node.job_runner import JobRunner
+from coopnode.node.registry import get_job_kind
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC
@@ -48,7 +50,7 @@ class FeedHarness:
 
     def __post_init__(self) -> None:
         self.client = FeedHttpClient(self._sleep)
-        self.scheduler = FeedScheduler(self, self.client)
+        self.scheduler = self.feeds = FeedScheduler(self, self.client)
 
     async def _sleep(self, seconds: float) -> None:
         self.waited_s.append(seconds)
@@ -57,8 +59,8 @@ class FeedHarness:
     async def read(self, function: Callable[[Transaction], T]) -> T:
         return self.context.database.read(function)
 
-    async def write(self, function: Callable[[Transaction], T]) -> T:
-        return self.context.write(function)
+    async def write(self, function: Callable[..., T], *args: Any) -> T:
+        return self.context.write(function, *args)
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
         result, post_commit = self.context.write(action)
@@ -79,6 +81,7 @@ class FeedHarness:
         """Advance the clock, run the scheduler once and wait for the runs it starts."""
         self.clock.now_us += seconds * 1_000_000
         await self.scheduler.poll()
+        await JobRunner(cast("Any", self), get_job_kind).run_due()
         await self.scheduler.wait_idle()
 
     async def run_scheduled(self, name: str) -> FeedRunResult:

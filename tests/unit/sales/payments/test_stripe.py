@@ -6,13 +6,15 @@ import subprocess
 import sys
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.node.job_runner import JobRunner
+from coopnode.node.registry import get_job_kind
 from coopnode.sales.payments import recording, stripe_account, stripe_gateway
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
@@ -21,7 +23,6 @@ from coopnode.sales.payments.rpc_schemas import (
     RemovePaymentMethod,
 )
 from coopnode.sales.payments.stripe_models import StripeCallError
-from coopnode.sales.payments.stripe_reconciler import StripeReconciler
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
@@ -47,13 +48,16 @@ class CardShop:
     async def read(self, function: Callable[[Transaction], T], /) -> T:
         return self.context.database.read(function)
 
+    async def write(self, function: Callable[..., T], *args: Any) -> T:
+        return self.context.write(function, *args)
+
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
         return self.context.write(action)[0]
 
     async def poll(self, minutes: float = 31) -> None:
         """Let time pass, check the orders that are due, and deliver the resulting messages."""
         self.shop.net.clock.tick(minutes)
-        await StripeReconciler(self).run_due()
+        await JobRunner(cast("Any", self), get_job_kind).run_due()
         self.shop.post.deliver_all()
 
     async def pay(self) -> None:
@@ -192,7 +196,7 @@ async def test_expired_page_ends_polling_and_can_be_renewed(card: CardShop) -> N
     await card.poll(0)
     await card.poll(DAY_MINUTES + 1)
     assert card.payment["link_status"] == "expired"
-    assert await card.read(lambda tx: tx.payment_tasks.get_next()) is None
+    assert await card.read(lambda tx: tx.jobs.count()) == 0
     card.shop.send_event("bert", card.order, "request_payment_link")
     await card.pay()
     assert card.state == ("paid", 0)

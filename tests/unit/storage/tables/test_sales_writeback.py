@@ -34,20 +34,6 @@ def test_sale_is_recorded_once(database: Database) -> None:
     assert (sale.remote_id, sale.quantity_change, sale.status) == ("1/2", -2, FeedSaleStatus.PENDING)
 
 
-def test_oldest_sale_is_due_first_and_feed_can_be_postponed(database: Database) -> None:
-    def sell(tx: Transaction) -> None:
-        tx.feed_sales.add("late", "bread", "", -1, 7)
-        tx.feed_sales.add("early", "salt", "", -1, 5)
-        first = tx.feed_sales.get_next_due("shop", 9)
-        assert first is not None
-        assert first.reference == "early"
-        tx.feed_sales.postpone("shop", 100)
-        assert tx.feed_sales.get_next_due("shop", 99) is None
-        assert tx.feed_sales.get_next_attempts() == {"shop": 100}
-
-    database.write(sell)
-
-
 def test_reported_sale_is_deleted_after_retention_period(database: Database) -> None:
     def sell(tx: Transaction) -> None:
         tx.feed_sales.add("old", "bread", "", -1, 5)

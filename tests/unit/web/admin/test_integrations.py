@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 import pytest
 
 from coopnode.integrations.rpc_schemas import ListApiTokens, ListWebhooks
-from coopnode.storage.tables.webhooks import DeliveryState
+from coopnode.storage.tables.jobs import JobStatus
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
 from coopnode.web.api.endpoints import ENDPOINTS
 from tests.support.webhooks import WebhookInbox, inbox
@@ -59,7 +60,9 @@ async def test_webhook_is_managed_in_the_browser(member: AdminSession, node: Run
     (delivery,) = await wait_for_attempts(node.node, 1)
     assert "Next attempt" in (await member.get("/admin/webhooks")).text
     await node.node.write(
-        lambda tx: tx.webhooks.set_state("ERP & co", delivery.id, DeliveryState(None, 10, 1, 503, "x"))
+        lambda tx: tx.jobs.save(
+            replace(tx.jobs.list_latest(1, kind="webhook")[0], status=JobStatus.FAILED, attempts=10)
+        )
     )
     assert "Resend failed events" in (await member.get("/admin/webhooks?failed=1")).text
     await submit("/redeliver")

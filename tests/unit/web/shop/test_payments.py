@@ -23,7 +23,7 @@ from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.stripe_server import API_KEY, WEBHOOK_SECRET, StripeServer, running_stripe, sign_webhook
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser
-from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, wait_until
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
 IBAN, PRINTED_IBAN = "DE89370400440532013000", "DE89 3704 0044 0532 0130 00"
@@ -63,12 +63,7 @@ async def get_sale(shop: RunningNode) -> OrderView:
 
 async def wait_for_stripe(shop: RunningNode) -> None:
     """Wait until every requested check with Stripe has finished."""
-
-    def is_idle() -> bool:
-        task = shop.node.context.database.read(lambda tx: tx.payment_tasks.get_next())
-        return task is None or task.next_check_ms > 0
-
-    await wait_until(is_idle, 60)
+    await shop.node.jobs.run_due()
 
 
 async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: RunningNode) -> None:

@@ -136,10 +136,7 @@ async def test_cart_is_transferred_edited_ordered_and_confirmed(
 
     async def wait_for_state(text: str) -> None:
         database = shop.node.context.database
-        (connection,) = database.read(lambda tx: tx.punchout.list_connections(cxml.IDENTITY))
-        await wait_until(
-            lambda: text in str(database.read(lambda tx: tx.punchout.list_documents(connection.account_id, 1)))
-        )
+        await wait_until(lambda: text in str(database.read(lambda tx: tx.jobs.list_latest(1, kind="punchout"))))
 
     app = web.Application()
     app.router.add_post("/", receive)
@@ -154,8 +151,7 @@ async def test_cart_is_transferred_edited_ordered_and_confirmed(
         assert not received, "a company cannot reach the node's local network"
         monkeypatch.setattr(connections, "OUTBOUND_POLICY", AddressPolicy(frozenset(AddressKind), strict=False))
         await admin.submit(f"{PATH}/retry")
-        shop.node.webhooks.wake()
-        await wait_for_state("response_status=200")
+        await wait_for_state("[]")
     finally:
         await runner.cleanup()
     assert cxml.validate(received[0]).find(".//OrderReference").get("orderID") == "4500"

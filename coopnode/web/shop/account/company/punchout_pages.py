@@ -14,6 +14,7 @@ from coopnode.integrations.punchout import connections
 from coopnode.integrations.punchout.connections import ConnectionSettings
 from coopnode.storage import Transaction
 from coopnode.storage.tables.companies import CompanyRole
+from coopnode.storage.tables.punchout import PUNCHOUT_JOB
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shop import punchout
@@ -39,7 +40,10 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             "form": form,
             "cxml_url": site + punchout.CXML_PATH,
             "oci_url": site + punchout.OCI_PATH,
-            "documents": [(document, tx.companies.get_purchase(document.cart_id)) for document in documents],
+            "documents": [
+                (document, tx.companies.get_purchase(document.cart_id), tx.jobs.get(PUNCHOUT_JOB, document.payload_id))
+                for document in documents
+            ],
         }
 
     async def save(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
