@@ -98,6 +98,7 @@ TOPICS = {
         "user": CommandEntry("user:user", "Manage who can log in, and read the audit log."),
         "token": CommandEntry("token:token", "Manage tokens for the admin API."),
         "webhook": CommandEntry("webhook:webhook", "Send orders and notifications to other systems."),
+        "job": CommandEntry("job:job", "Retry or discard background jobs that have failed."),
         "doctor": CommandEntry("doctor:doctor", "Check this node for problems and suggest fixes."),
         "https": CommandEntry("https:https", "Serve HTTPS with a free certificate that renews itself."),
         "service": CommandEntry("service:service", "Run this node as a systemd service."),

@@ -43,7 +43,7 @@ with lazy_imports():
     from coopnode.inventory.importers import operations as import_operations
     from coopnode.moderation import decisions as moderation_decisions
     from coopnode.moderation import reports as listing_reports
-    from coopnode.node import http_jobs
+    from coopnode.node import http_jobs, job_operations
     from coopnode.node import operations as node_operations
     from coopnode.node.notifications import delivery as notifications
     from coopnode.node.succession import operations as succession_operations
@@ -90,6 +90,7 @@ _OPERATION_MODULES = {
     "guide": (guide_pages,),
     "import": (import_operations,),
     "invoice": (invoice_operations,),
+    "job": (job_operations,),
     "key": (keys,),
     "legal": (legal_operations,),
     "minutes": (governance_operations,),
@@ -144,17 +145,23 @@ def get_job_kind(name: str) -> JobKind:
     return next((kind for kind in kinds if kind.name == name), JobKind(name, Message(name)))
 
 
+def _list_operations(module: ModuleType) -> tuple[RpcOperation, ...]:
+    return job_operations.bind_operations(get_job_kind) if module is job_operations else tuple(module.OPERATIONS)
+
+
 @lru_cache(maxsize=1024)
 def find_operation(name: str) -> RpcOperation | None:
     """Return the single-transaction operation called `name`, if any. Imports only the modules that may define it."""
     modules = _OPERATION_MODULES.get(name.partition(".")[0], ())
-    return next((operation for module in modules for operation in module.OPERATIONS if operation.name == name), None)
+    return next(
+        (operation for module in modules for operation in _list_operations(module) if operation.name == name), None
+    )
 
 
 def load_operations() -> dict[str, RpcOperation]:
     """Import all features and return their single-transaction operations by name."""
     modules = (module for group in _OPERATION_MODULES.values() for module in group)
-    return {operation.name: operation for module in modules for operation in module.OPERATIONS}
+    return {operation.name: operation for module in modules for operation in _list_operations(module)}
 
 
 def get_operation(name: str) -> RpcOperation:

@@ -15,6 +15,7 @@ from coopnode.catalog.schemas import (
     ProfileSchema,
     ThrottledMemberSchema,
 )
+from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
 from coopnode.governance.rpc_schemas import OperatorAlert
@@ -382,3 +383,51 @@ class StopTenant(RpcRequest[Acknowledgment], tag="host.stop"):
     """Stop a tenant's node."""
 
     name: str
+
+
+class FailedJobView(Struct):
+    """A background job whose last attempt failed."""
+
+    id: int
+    kind: str
+    title: Message
+    key: str
+    origin: str
+    """The name of the member, webhook, feed or company; "" for this node."""
+    member: str
+    order: str
+    cause: Message
+    attempts: int
+    last_attempt_ms: int
+    next_attempt_ms: int | None
+    """0 if it is due now; None if it waits for the operator."""
+    can_retry: bool
+
+
+class FailedJobList(Struct):
+    """The latest failed jobs of each kind, and the number of all by kind."""
+
+    jobs: list[FailedJobView]
+    counts: dict[str, int]
+
+
+class ChangedJobs(Struct):
+    """How many jobs were retried or discarded."""
+
+    count: int
+
+
+class ListFailedJobs(RpcRequest[FailedJobList], tag="job.list"):
+    """List the failed jobs."""
+
+
+class RetryJobs(RpcRequest[ChangedJobs], tag="job.retry"):
+    """Try the failed job with this ID again, or all of this kind."""
+
+    job: str
+
+
+class DiscardJobs(RpcRequest[ChangedJobs], tag="job.discard"):
+    """Delete the failed job with this ID, or all of this kind."""
+
+    job: str

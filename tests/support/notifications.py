@@ -26,7 +26,7 @@ def take_due_emails(tx: Transaction, context: NodeContext, url: str, *kinds: str
                 outcome = delivery.apply_quotas(tx, context, job, outcome) or outcome
             if isinstance(outcome, OutgoingNotification):
                 emails.append(outcome)
-            elif outcome.is_skipped:
+            elif outcome.is_skipped or outcome.cause:
                 continue
             tx.jobs.delete(job_id=job.job_id)
     return emails

@@ -19,6 +19,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core import high_water_mark, keystore
 from coopnode.core.keystore import MemberKeys, WrongPassphraseError
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.trading_names import TradingNames
 from coopnode.node.doctor import image_checks, signature_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus, error_result, note_result, ok_result
 from coopnode.p2p.cut_off import get_cut_off_since_ms
@@ -108,6 +109,7 @@ def run_checks(
                 with suppress(*CORRUPTION_ERRORS):  # reported by the checks above
                     cut_off_since_ms = get_cut_off_since_ms(tx)
                     has_other_members = membership is not None and len(membership.roster.current) > 1
+                    results += _check_jobs(tx, membership)
         except StorageError as error:
             is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)
             message = f"The database {data_dir.database} is unreadable." if is_repairable else str(error)
@@ -125,6 +127,17 @@ def run_checks(
         results.append(note_result("database", "There is no database yet.", "It is created when the node first runs."))
     results += _check_search_index(data_dir)
     return DoctorReport(tuple(results), keys, tuple(urls), cut_off_since_ms, has_other_members)
+
+
+def _check_jobs(tx: Transaction, membership: CoopMembership | None) -> Iterator[CheckResult]:
+    for kind, count in tx.jobs.count_failing().items():
+        for job in tx.jobs.list_failing(1, kind=kind):
+            origin = job.origin or "this node"
+            if job.member_id and membership is not None:
+                names = TradingNames(membership.roster, tx.predecessors.get_member_names(), membership.genesis.time_ms)
+                origin = names.get_name(job.member_id)
+            message = f"Failed '{kind}' jobs: {count:,}. The latest is from {origin}: {job.cause}"
+            yield error_result("jobs", message, "See `coopnode job list`, then retry or discard them.")
 
 
 def _check_directory(data_dir: DataDirectory) -> Iterator[CheckResult]:

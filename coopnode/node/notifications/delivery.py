@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
-from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobHost, JobKind, JobResult
 from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import (
@@ -26,7 +26,6 @@ with lazy_imports():
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
 """About three days."""
-QUOTA_RETRY_MS, MAX_QUOTA_WAIT_MS = 10 * 60_000, 3 * DAY_MS
 SELLER_POLL_MS = 500
 MAX_SMTP_CONNECTIONS = 8
 """Per destination, and reached only while the server stalls."""
@@ -66,9 +65,7 @@ def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: Outg
         return JobResult()
     if email_quotas.claim(tx, context, recipient.purpose, recipient.address, recipient.sender, job.job_id):
         return None
-    if now_ms - job.created_ms < MAX_QUOTA_WAIT_MS:
-        return JobResult(next_ms=now_ms + QUOTA_RETRY_MS, is_skipped=True)
-    return JobResult(Message("The limit on email to unconfirmed addresses has been reached."), is_final=True)
+    return JobResult(Message("The limit on email to unconfirmed addresses has been reached."))
 
 
 async def _send_email(host: JobHost, job: JobRow) -> JobResult | None:

@@ -10,6 +10,8 @@ from enum import StrEnum
 from coopnode.common.i18n import Message
 from coopnode.storage.tables.feeds import decode_error, encode_error
 
+MIN_ATTEMPTS_TO_WARN = 3
+
 
 class JobStatus(StrEnum):
     """Where a job stands."""
@@ -100,7 +102,7 @@ class JobTable:
         sql = f"SELECT count(*) FROM jobs WHERE {_match(filters)}"
         return int(self._db.execute(sql, tuple(filters.values())).fetchone()[0])
 
-    def count_failing(self, min_attempts: int) -> dict[str, int]:
+    def count_failing(self, min_attempts: int = MIN_ATTEMPTS_TO_WARN) -> dict[str, int]:
         """Return, by kind, how many jobs were given up or have failed at least *min_attempts* times in a row."""
         sql = (
             "SELECT kind, count(*) FROM jobs WHERE status = 'failed' OR (status = 'pending' AND attempts >= ?)"

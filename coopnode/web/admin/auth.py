@@ -435,6 +435,7 @@ def get_flash_message(key: str) -> str:
         "direct_debit_collect": _("The members have been notified. Download the file and upload it to the bank."),
         "commission_paid": _("Marked as paid."),
         "storefront_item_added": _("Added to your storefront."),
+        "job_queued": _("Queued. If it fails again, it returns to this page."),
         "webhook_saved": _("Webhook saved."),
         "webhook_queued": _("Queued. Reload this page to see the result in the delivery log."),
         "feed_removed": _("Feed removed. Its products were kept."),

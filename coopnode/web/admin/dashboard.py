@@ -72,6 +72,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,
+                "failed_job_count": sum(tx.jobs.count_failing().values()),
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),
                 "publication": publication_status.get_publication_status(tx, node.context),

@@ -35,6 +35,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobStatus
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
@@ -105,6 +106,7 @@ class MetricsCollector:
                 "Items rejected since the data directory was created.",
                 reasons,
             ),
+            *await node.read(_get_job_series),
             *_get_task_series(node.context.tasks),
             *node.context.ingest.stats.collect_metrics(),
             *self._request_metrics.get_series(),
@@ -132,6 +134,15 @@ def _to_metric_families(metrics: msgspec.Struct) -> Iterator[MetricFamily]:
         yield MetricFamily(
             meta.title, "counter" if meta.title.endswith("_total") else "gauge", meta.description, [({}, value)]
         )
+
+
+def _get_job_series(tx: Transaction) -> list[MetricFamily]:
+    failed = [({"kind": kind}, count) for kind, count in ({"email": 0} | tx.jobs.count_failing()).items()]
+    pending = tx.jobs.count(status=JobStatus.PENDING)
+    return [
+        MetricFamily("coopnode_failed_jobs", "gauge", "Jobs that were given up or keep failing.", failed),
+        MetricFamily("coopnode_pending_jobs", "gauge", "Jobs that are due or scheduled.", [({}, pending)]),
+    ]
 
 
 def _get_task_series(tasks: TaskSupervisor) -> Iterator[MetricFamily]:

@@ -97,7 +97,7 @@ def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironm
     (row,) = env.call(lambda tx, _context: tx.orders.list_by_cart(request.cart_id))
     assert row.status == "quoted"
     emails = env.call(lambda tx, _context: list_queued_emails(tx))
-    assert sorted(email.address for email in emails if "other prices" in email.text) == [ABE, ADMIN]
+    assert sorted(str(email.address) for email in emails if "other prices" in email.text) == [ABE, ADMIN]
     order = env.call(lambda tx, context: load_order(MessageBox(tx, context), row.thread_id))
     assert order.quote_id is not None
     fields = {"quote": order.quote_id.hex(), "shipping_method": 0, "total_minor": 1_500}

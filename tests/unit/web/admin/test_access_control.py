@@ -102,6 +102,8 @@ ACCESS = {
     "/admin/moderation": ("OM", "OM"),
     "/admin/moderation/hold": ("", "V"),
     # Settings
+    "/admin/jobs": ("OM", "OM"),
+    "/admin/jobs/discard": ("", "O"),
     "/admin/health": ("OM", "OM"),
     "/admin/profile": ("OM", "OM"),
     "/admin/testimonials": ("", "OM"),
