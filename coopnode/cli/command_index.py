@@ -47,7 +47,7 @@ TOPICS = {
         "bank": CommandEntry("bank:bank", "Match bank statements with orders, and create transfer files."),
         "tax": CommandEntry("tax:tax", "Manage tax rates by destination."),
         "legal": CommandEntry("legal:legal", "Manage your imprint, terms, privacy notice and withdrawal policy."),
-        "guest": CommandEntry("guest:guest", "Limit guest orders, or erase a guest's data."),
+        "guest": CommandEntry("guest:guest", "Limit unpaid orders, block buyers, or erase a guest's data."),
         "delivery-days": CommandEntry(
             "delivery_days:delivery_days", "Offer delivery or pickup on fixed days, with cut-off times and capacity."
         ),

@@ -927,7 +927,8 @@ CREATE INDEX sent_rfqs_by_account ON sent_rfqs (account_id, created_at_ms);
 CREATE TABLE delivery_bookings (
     thread BLOB PRIMARY KEY,
     method TEXT NOT NULL,
-    day TEXT NOT NULL
+    day TEXT NOT NULL,
+    is_unsecured INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX delivery_bookings_by_day ON delivery_bookings (method, day);
 

@@ -16,6 +16,7 @@ from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 
 
 def add_checkouts(
@@ -46,6 +47,9 @@ def add_checkouts(
         tx.buyer_accounts.add_checkout(user.account_id, checkout_id, first.created_at_ms)
         if is_own:
             user = _complete_account(tx, user, customer)
+            if tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.PENDING:  # signing in has confirmed it
+                tx.email_subscriptions.set_consent(checkout_id, EmailConsent.CONFIRMED)
+                order_notifications.review_confirmed_checkout(tx, checkout_id)
     return left_out
 
 

@@ -1,4 +1,4 @@
-"""The `coopnode guest` commands: limits on guest orders, and erasure."""
+"""The `coopnode guest` commands: limits on unpaid orders, blocked buyers and erasure."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.sales.guests.rpc_schemas import (
-    BlockGuests,
+    BlockBuyer,
     CloseCompany,
     EraseGuestData,
     GetGuestSettings,
@@ -20,7 +20,7 @@ from coopnode.sales.guests.rpc_schemas import (
 @click.group("guest")
 @with_examples("coopnode guest set --stock-percent 20", "coopnode guest block 'Corner Shop'")
 def guest() -> None:
-    """Limit guest orders, or erase a guest's data."""
+    """Limit unpaid orders, block buyers, or erase a guest's data."""
 
 
 @guest.command("show")
@@ -28,12 +28,15 @@ def guest() -> None:
 @with_examples("coopnode guest show")
 @pass_state
 def show_settings(state: CliContext, *, as_json: bool) -> None:
-    """Show your limits and the blocked nodes."""
+    """Show your limits and the blocked buyers."""
     _print_settings(state.execute(GetGuestSettings()), as_json=as_json)
 
 
 @guest.command("set")
-@click.option("--stock-percent", type=int, help="Share of a product's stock that unpaid guest orders may hold.")
+@click.option(
+    "--stock-percent", type=int, help="Share of a product's stock or a day's places that unpaid orders may hold."
+)
+@click.option("--confirmed-percent", type=int, help="The same, for buyers who confirmed their address on your site.")
 @click.option("--payment-days", type=int, help="Days after the due date until an order not paid in advance expires.")
 @click.option("--pickup-days", type=int, help="Days until a guest's unpaid order expires if it is not picked up.")
 @json_option
@@ -45,23 +48,28 @@ def set_limits(state: CliContext, /, *, as_json: bool, **limits: int | None) -> 
 
 
 @guest.command("block")
-@click.argument("member")
+@click.argument("buyer", default="")
+@click.option("--order", default="", help="Block whoever placed this order.")
+@click.option("--site-only", is_flag=True, help="Refuse orders through the member's site, but not the member's own.")
 @json_option
-@with_examples("coopnode guest block 'Corner Shop'")
+@with_examples("coopnode guest block 'Corner Shop'", "coopnode guest block --order 7c1f")
 @pass_state
-def block_guests(state: CliContext, member: str, *, as_json: bool) -> None:
-    """Refuse guests who order through MEMBER's node."""
-    _print_settings(state.execute(BlockGuests(member)), as_json=as_json)
+def block_buyer(state: CliContext, buyer: str, *, order: str, site_only: bool, as_json: bool) -> None:
+    """Refuse BUYER: a member with their site, a company or an email address.
+
+    Their orders that you have not accepted yet are rejected.
+    """
+    _print_settings(state.execute(BlockBuyer(buyer, order=order, site_only=site_only)), as_json=as_json)
 
 
 @guest.command("unblock")
-@click.argument("member")
+@click.argument("buyer")
 @json_option
 @with_examples("coopnode guest unblock 'Corner Shop'")
 @pass_state
-def unblock_guests(state: CliContext, member: str, *, as_json: bool) -> None:
-    """Admit the guests of MEMBER's node again."""
-    _print_settings(state.execute(BlockGuests(member, is_blocked=False)), as_json=as_json)
+def unblock_buyer(state: CliContext, buyer: str, *, as_json: bool) -> None:
+    """Admit BUYER again."""
+    _print_settings(state.execute(BlockBuyer(buyer, is_blocked=False)), as_json=as_json)
 
 
 @guest.command("erase")
@@ -122,6 +130,8 @@ def _print_settings(settings: GuestSettingsView, *, as_json: bool) -> None:
         output.print_json(settings)
         return
     limits = settings.limits
-    output.print_line(f"Unpaid guest orders may hold {limits.stock_percent} % of a product's stock.")
+    output.print_line(f"Unpaid orders may hold {limits.stock_percent} % of a product's stock or a day's places.")
+    output.print_line(f"With a confirmed email address: {max(limits.stock_percent, limits.confirmed_percent)} %.")
     output.print_line(f"Days until expiry: {limits.payment_days} if unpaid, {limits.pickup_days} if not picked up.")
-    output.print_line(f"Blocked nodes: {', '.join(node.member_name for node in settings.blocked) or 'none'}")
+    blocked = ", ".join(f"{entry.name} ({entry.kind})" for entry in settings.blocked)
+    output.print_line(f"Blocked buyers: {blocked or 'none'}")

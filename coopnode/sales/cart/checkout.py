@@ -29,6 +29,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.cart.pricing_inputs import SellerTerms, require_orderable
+from coopnode.sales.guests import blocklist, email_consent
 from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders import buyer_automation, company_keys, loading
 from coopnode.sales.orders import notifications as order_notifications
@@ -44,6 +45,7 @@ from coopnode.sales.payments.methods import list_announced_methods
 from coopnode.sales.payments.status import PREPAID_KINDS, get_link_request, get_payment_kind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.companies import CompanyRow
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 ACCESS_TOKEN_BYTES = 21
@@ -128,6 +130,15 @@ def check_out(
             status=503,
             code="no_orders",
         )
+    if verified_email and any(draft.seller == context.member_id for draft in drafts):
+        if blocklist.identify_email(verified_email).id in blocklist.load_blocked(tx):
+            raise InvalidInputError(
+                "This shop does not take orders from you or through this site. Please contact the shop."
+            )
+        if customer.get("email", "").lower() == verified_email and context.config.smtp_server:
+            # This node decides on its own sale at once. Email about it starts below, with the confirmation.
+            subscription = email_consent.identify_subscription(context, checkout_id, verified_email)
+            tx.email_subscriptions.add(*subscription, EmailConsent.WITHDRAWN)
     for draft in drafts:
         require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
         request_fields = (

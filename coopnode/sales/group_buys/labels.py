@@ -20,6 +20,9 @@ CANCELLATION_MESSAGES = {
 """Messages to the participants, by the cancellation reason in the record."""
 CLOSED_MESSAGE = Message("This group buy has closed.")
 FULL_MESSAGE = Message("Not enough units are left in this group buy. Request fewer.")
+LARGE_SHARE_MESSAGE = Message(
+    "This is more than one member may take. Request fewer units, or ask the organizer for a trade account."
+)
 INVALID_SHARE_MESSAGE = Message("Only members can join, and only for whole units of a single group buy.")
 NOT_A_MEMBER_MESSAGE = Message("Only current members of the co-op can join a group buy.")
 SHORTAGE_MESSAGE = Message("There was not enough stock for your share. You owe nothing.")
@@ -30,6 +33,7 @@ AUTOMATIC_MESSAGES = frozenset(
         *CANCELLATION_MESSAGES.values(),
         CLOSED_MESSAGE,
         FULL_MESSAGE,
+        LARGE_SHARE_MESSAGE,
         INVALID_SHARE_MESSAGE,
         NOT_A_MEMBER_MESSAGE,
         SHORTAGE_MESSAGE,

@@ -41,6 +41,7 @@ from coopnode.protocol.orders.group_buys import (
 )
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, get_price, quote_matches_request
 from coopnode.protocol.orders.totals import compute_line_amount, is_deposit
+from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.sales.amendments import drafts
@@ -51,10 +52,12 @@ from coopnode.sales.group_buys.labels import (
     DIVIDED_AGAIN_MESSAGE,
     FULL_MESSAGE,
     INVALID_SHARE_MESSAGE,
+    LARGE_SHARE_MESSAGE,
     NOT_A_MEMBER_MESSAGE,
     PURCHASE_CANCELED_MESSAGE,
     SHORTAGE_MESSAGE,
 )
+from coopnode.sales.guests.limits import load_limits
 from coopnode.sales.orders import buyer_automation, customers
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
@@ -64,6 +67,10 @@ from coopnode.sales.payments import methods as payment_methods
 from coopnode.storage.tables.orders import OrderRow
 
 MAX_GROUP_BUY_PIECES = 10**6
+MIN_MEMBER_PERCENT = 50
+"""One member may always take this much of a limited product, since no share can be paid before the round closes."""
+MAX_SHARES_PER_MEMBER = 3
+"""A node joins once, or again after it was restored from a backup."""
 CLOSING_GRACE_MS = 10 * 60 * 1000
 """Extra wait after the deadline for join requests that were sent in time but have not arrived yet."""
 SUPPLIER_TIMEOUT_MS = 7 * 24 * 3600 * 1000
@@ -442,7 +449,30 @@ def _get_rejection_message(
         row.claimed_pieces + after[row.sku] - before[row.sku] > (row.max_pieces or MAX_GROUP_BUY_PIECES)
         for row in group_buy.products
     )
-    return FULL_MESSAGE if is_full else None
+    if is_full:
+        return FULL_MESSAGE
+    return None if after <= before or _is_within_limit(mailbox, request, group_buy) else LARGE_SHARE_MESSAGE
+
+
+def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
+    """Return whether a member's shares together leave room for others, or the member has a trade account."""
+    tx, own_id = mailbox.tx, mailbox.context.member_id
+    account = tx.trade_accounts.get(own_id, request.member_id)
+    if account is not None and account.status == AccountStatus.APPROVED:
+        return True
+    key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]
+    others = [
+        counted
+        for row in tx.orders.list_group_buy_shares(queries.derive_checkout_id(own_id, key))
+        if row.member_id == request.member_id and row.thread_id != request.thread_id and row.status in _PENDING_STATUSES
+        if (counted := queries.find_counted_request(load_order(mailbox, row.thread_id), group_buy))
+    ]
+    pieces = sum(map(queries.get_pieces, others), queries.get_pieces(request))
+    percent = max(MIN_MEMBER_PERCENT, load_limits(tx).stock_percent)
+    return len(others) < MAX_SHARES_PER_MEMBER and all(
+        pieces[row.sku] <= max(1, (row.max_pieces or MAX_GROUP_BUY_PIECES) * percent // 100)
+        for row in group_buy.products
+    )
 
 
 def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:

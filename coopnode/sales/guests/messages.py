@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.i18n import Message
 
-REFUSED = Message(
-    "This shop does not take guest orders through this site. Order on the shop's own site, or contact the shop."
-).id
+REFUSED = Message("This shop does not take orders from you or through this site. Please contact the shop.").id
 NOT_RESERVED = Message(
     "This order needs the shop's approval or payment in advance. Until then, the items are not reserved."
 ).id

@@ -6,7 +6,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
@@ -14,26 +14,26 @@ from coopnode.governance.proposal_builder import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.guests import limits
+from coopnode.sales.guests import blocklist, limits
 from coopnode.sales.guests.rpc_schemas import (
-    BlockedNode,
-    BlockGuests,
+    BlockBuyer,
+    BlockedBuyer,
     GetGuestSettings,
     GuestSettingsView,
     SetGuestLimits,
 )
+from coopnode.sales.orders.operations import find_order, load_order
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 
 MAX_DAYS = 365
+PENDING_STATUSES = (OrderStatus.REQUESTED.value, OrderStatus.QUOTED.value, OrderStatus.ORDERED.value)
 OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
 
 
-def get_guest_settings(tx: Transaction, context: NodeContext, _: GetGuestSettings) -> GuestSettingsView:
-    """Return this seller's guest limits and blocked nodes."""
-    catalog, member_ids = CatalogReader(tx, context), sorted(limits.load_blocked_nodes(tx))
-    blocked = [BlockedNode(member_id.hex(), catalog.get_member_name(member_id)) for member_id in member_ids]
-    return GuestSettingsView(limits.load_limits(tx), blocked)
+def get_guest_settings(tx: Transaction, _context: NodeContext, _: GetGuestSettings) -> GuestSettingsView:
+    """Return this seller's guest limits and blocked buyers."""
+    return GuestSettingsView(limits.load_limits(tx), list(blocklist.load_blocked(tx).values()))
 
 
 def set_guest_limits(
@@ -42,28 +42,73 @@ def set_guest_limits(
     """Change the limits, also for open orders. Raises InvalidInputError."""
     changes = {name: value for name, value in asdict(request).items() if value is not None}
     updated = replace(limits.load_limits(tx), **changes)
-    if not 0 <= updated.stock_percent <= 100:
-        raise InvalidInputError("The share must be from 0 to 100 percent, not {value}.", value=updated.stock_percent)
+    for percent in (updated.stock_percent, updated.confirmed_percent):
+        if not 0 <= percent <= 100:
+            raise InvalidInputError("The share must be from 0 to 100 percent, not {value}.", value=percent)
     for days in (updated.payment_days, updated.pickup_days):
         if not 1 <= days <= MAX_DAYS:
             raise InvalidInputError(
                 "The period must be from 1 to {limit} days, not {value}.", limit=MAX_DAYS, value=days
             )
     tx.meta.set(limits.LIMITS_KEY, msgspec.json.encode(updated))
-    return _review_open_orders(tx, context)
+    return _review_orders(tx, context, OPEN_STATUSES)
 
 
-def block_guests(tx: Transaction, context: NodeContext, request: BlockGuests) -> tuple[GuestSettingsView, PostCommit]:
-    """Refuse or admit a node's guests. Refusing also rejects their orders that are not accepted yet."""
-    member_id, blocked = resolve_member(tx, context, request.member), limits.load_blocked_nodes(tx)
-    (blocked.add if request.is_blocked else blocked.discard)(member_id)
-    tx.meta.set(limits.BLOCKED_KEY, msgspec.json.encode(sorted(blocked)))
-    return _review_open_orders(tx, context)
+def block_buyer(tx: Transaction, context: NodeContext, request: BlockBuyer) -> tuple[GuestSettingsView, PostCommit]:
+    """Refuse or admit a buyer. Refusing also rejects their quotes, and their orders that are not accepted yet.
+
+    Raises NotFoundError or InvalidInputError.
+    """
+    blocked, text = blocklist.load_blocked(tx), request.buyer.strip()
+    if bool(text) == bool(request.order):
+        raise InvalidInputError("Name either a buyer or one of their orders.")
+    entries = _identify_by_order(tx, context, request) if request.order else [_find_buyer(tx, context, text)]
+    for entry in entries:
+        if not request.is_blocked:
+            blocked.pop(entry.id, None)
+        else:
+            blocked[entry.id] = replace(entry, kind="site") if request.site_only and entry.kind == "member" else entry
+    blocklist.save_blocked(tx, blocked)
+    return _review_orders(tx, context, PENDING_STATUSES)
 
 
-def _review_open_orders(tx: Transaction, context: NodeContext) -> tuple[GuestSettingsView, PostCommit]:
-    """Have all open orders handled again under the new settings, and return those."""
-    open_orders, mailbox = OrderFilter(OrderSide.SELLER.value, statuses=OPEN_STATUSES), MessageBox(tx, context)
+def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuyer) -> list[BlockedBuyer]:
+    row, mailbox = find_order(tx, request.order, OrderSide.SELLER), MessageBox(tx, context)
+    if request.site_only or not row.for_guest:
+        return [_find_buyer(tx, context, row.member_id.hex())]
+    if entries := blocklist.identify_guest(mailbox, load_order(mailbox, row.thread_id)):
+        return entries
+    raise InvalidInputError(
+        "This order has no email address or phone number. You can block the site that it came from."
+    )
+
+
+def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuyer:
+    catalog, known = CatalogReader(tx, context), blocklist.load_blocked(tx)
+    companies = {row.customer_id: row.name for row in tx.companies.list_all()}
+    companies |= {row.customer_id: row.name for row in tx.trade_accounts.list_by_seller(context.member_id)}
+    known |= {key.hex(): BlockedBuyer(key.hex(), "company", name) for key, name in companies.items()}
+    for member_id in context.require_membership().roster.members:
+        known[member_id.hex()] = BlockedBuyer(member_id.hex(), "member", catalog.get_member_name(member_id))
+    # A company chooses its own name, which therefore must not stand in for an ID or an address.
+    if text in known:
+        return known[text]
+    if "@" in text and " " not in text and "…" not in text:
+        return blocklist.identify_email(text)
+    matches = [entry for entry in known.values() if entry.name.casefold() == text.casefold()]
+    if len(matches) > 1:
+        ids = ", ".join(f"{entry.id} ({entry.kind})" for entry in matches[-5:])
+        raise InvalidInputError(
+            "Several customers match '{name}'. Use an ID: {ids}.", name=truncate_input(text), ids=ids
+        )
+    return matches[0] if matches else known[resolve_member(tx, context, text).hex()]
+
+
+def _review_orders(
+    tx: Transaction, context: NodeContext, statuses: tuple[str, ...]
+) -> tuple[GuestSettingsView, PostCommit]:
+    """Have the sales with these statuses handled again under the new settings, and return those."""
+    open_orders, mailbox = OrderFilter(OrderSide.SELLER.value, statuses=statuses), MessageBox(tx, context)
     for row in tx.orders.search(open_orders, tx.orders.count(open_orders)):
         tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
     mailbox.run_timers()
@@ -73,5 +118,5 @@ def _review_open_orders(tx: Transaction, context: NodeContext) -> tuple[GuestSet
 OPERATIONS = (
     query(GetGuestSettings, get_guest_settings),
     mutation(SetGuestLimits, set_guest_limits),
-    mutation(BlockGuests, block_guests),
+    mutation(BlockBuyer, block_buyer),
 )

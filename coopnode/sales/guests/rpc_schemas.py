@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from msgspec import Struct
 
 from coopnode.common.rpc import RpcRequest
@@ -11,44 +13,52 @@ class GuestLimits(Struct):
     """What a seller risks on orders that are not paid yet."""
 
     stock_percent: int = 50
-    """The share of a product's stock that all unpaid orders of unconfirmed guests may hold together."""
+    """The share of a product's stock, or of a day's places, that unpaid orders without agreed terms hold together."""
+    confirmed_percent: int = 75
+    """The share up to which buyers can still order whose email address was confirmed on this site."""
     payment_days: int = 7
     """Days until an order expires that is not paid in advance as agreed, or a guest's order that is not accepted."""
     pickup_days: int = 10
     """Days until a guest's unpaid order expires if it is not collected."""
 
 
-class BlockedNode(Struct):
-    """A member whose guests cannot order from this seller."""
+class BlockedBuyer(Struct):
+    """Someone who cannot order from this seller. A `member` includes their site; a `site` spares the member."""
 
-    member: str
-    member_name: str
+    id: str
+    kind: Literal["member", "site", "company", "email", "phone"]
+    name: str
 
 
 class GuestSettingsView(Struct):
-    """A seller's guest limits and blocked nodes."""
+    """A seller's guest limits and blocked buyers."""
 
     limits: GuestLimits
-    blocked: list[BlockedNode]
+    blocked: list[BlockedBuyer]
 
 
 class GetGuestSettings(RpcRequest[GuestSettingsView], tag="guest.show"):
-    """Return this seller's guest limits and blocked nodes."""
+    """Return this seller's guest limits and blocked buyers."""
 
 
 class SetGuestLimits(RpcRequest[GuestSettingsView], tag="guest.set"):
     """Change this seller's guest limits. None keeps a value."""
 
     stock_percent: int | None = None
+    confirmed_percent: int | None = None
     payment_days: int | None = None
     pickup_days: int | None = None
 
 
-class BlockGuests(RpcRequest[GuestSettingsView], tag="guest.block"):
-    """Refuse or admit the guests of one member's node. `member` is a name, an ID or a prefix of either."""
+class BlockBuyer(RpcRequest[GuestSettingsView], tag="guest.block"):
+    """Refuse or admit a buyer, given either as `buyer` or by one of their orders."""
 
-    member: str
+    buyer: str = ""
+    """An email address, or the name or ID of a member, a company or a blocked buyer."""
     is_blocked: bool = True
+    order: str = ""
+    site_only: bool = False
+    """Refuse those who order through a member's site, but not the member."""
 
 
 class ErasedGuestData(Struct):

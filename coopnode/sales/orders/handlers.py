@@ -24,7 +24,7 @@ from coopnode.sales.customers import balances
 from coopnode.sales.group_buys import labels as group_buy_labels
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
-from coopnode.sales.guests import expiry
+from coopnode.sales.guests import expiry, limits
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import (
@@ -129,6 +129,8 @@ def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None
     is_seller = get_party_member_id(order.seller) == mailbox.context.member_id
     if is_seller and (deadline := expiry.get_expiry(mailbox.tx, order)) is not None:
         deadlines_ms.append(deadline.at_ms)
+    if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
+        deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
     next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)
     mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
 
@@ -199,8 +201,8 @@ def _index_order(
         company_emails.notify_approvers(mailbox, order, checkout_id, 0 if previous is None else previous.notified_count)
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(mailbox, thread_id, order, previous)
-        delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
         balances.index_order(mailbox, thread_id, order)
+        delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
     tx.orders.save(
         OrderRow(
             thread_id,

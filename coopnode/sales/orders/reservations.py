@@ -23,6 +23,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import limits as guest_limits
+from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import ReservationRow
 
@@ -58,7 +59,8 @@ def reserve_for_quote(
     """Reserve stock for a quote and return when the reservation expires, or None if nothing is reserved.
 
     To prevent hoarding, all quotes together can reserve at most half of a SKU's stock (or one unit), and a requester
-    who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS.
+    who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS. Quotes also count toward the share
+    that unpaid orders may hold.
     """
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
     terms, requester, expires_at_ms = (
@@ -91,17 +93,22 @@ def reserve_for_quote(
             previous_expiry_ms is not None and previous_expiry_ms > now_ms
         ):  # asking again does not extend the reservation
             expires_at_ms = min(expires_at_ms, previous_expiry_ms)
+    if not guest_limits.is_within_limit(mailbox, thread_id, requested):
+        return None
     for sku in requested:
         tx.orders.set_quote_reservation_expiry(requester, sku, expires_at_ms)
     return expires_at_ms
 
 
-def can_hold_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """Return whether a placed order may keep its goods reserved and be accepted without the seller's review."""
+def can_hold(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether a placed order may hold its goods and its day, and be accepted without the seller's review."""
     return (
         not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
         or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.orders.list_reservations(thread_id))
-        or guest_limits.is_within_limit(mailbox, thread_id, _get_quoted_quantities(order))
+        or (
+            guest_limits.is_within_limit(mailbox, thread_id, _get_quoted_quantities(order))
+            and delivery_days.is_within_limit(mailbox, thread_id, order)
+        )
     )
 
 
@@ -196,7 +203,7 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
             for sku, quantity_milli in _get_quoted_quantities(order).items()
         ]
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
-        is_unsecured = expires_at_ms in (0, MAX_TIME_MS) and guest_limits.is_unsecured(tx, thread_id, order)
+        is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.orders.set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
 
 
@@ -239,7 +246,7 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
 
 def _get_reservation_expiry(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> int:
     """Return the expiry time of an order's stock reservation; 0 if there is none or the goods are sold."""
-    if order.status is OrderStatus.ORDERED and can_hold_stock(mailbox, thread_id, order):
+    if order.status is OrderStatus.ORDERED and can_hold(mailbox, thread_id, order):
         return MAX_TIME_MS  # until the seller responds
     if order.status not in (OrderStatus.QUOTED, OrderStatus.ORDERED) or order.quote is None:
         return 0

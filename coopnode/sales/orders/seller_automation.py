@@ -26,8 +26,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customers import accounts, balances
 from coopnode.sales.group_buys import queries as group_buy_queries
 from coopnode.sales.group_buys import service as group_buy_service
-from coopnode.sales.guests import expiry
-from coopnode.sales.guests import limits as guest_limits
+from coopnode.sales.guests import blocklist, expiry, limits
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.invoices import issuing
 from coopnode.sales.legal import texts as legal_texts
@@ -67,7 +66,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         if "rfq" not in (order.request or {}):  # a person answers those
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
-    if order.status is OrderStatus.ORDERED:
+    is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, thread_id, order)
+    if order.status is OrderStatus.ORDERED and not is_waiting:
         if not customers.is_deliverable(mailbox, order):
             _send_event(
                 mailbox,
@@ -76,15 +76,14 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
                 {"event": events.OrderEventKind.REJECT.value, "reason": UNDELIVERABLE_MESSAGE},
             )
             return
-        can_hold = reservations.can_hold_stock(mailbox, thread_id, order)
-        if can_hold:
-            reservations.clear_cooldown(mailbox, order)
         if not _can_honor_quote(mailbox, thread_id, order) or not delivery_days.has_place(mailbox, thread_id, order):
             send_quote(mailbox, thread_id, order)
             return
-        if can_hold:
+        has_credit = balances.grant_credit(mailbox, thread_id, order)
+        if can_hold := reservations.can_hold(mailbox, thread_id, order):
+            reservations.clear_cooldown(mailbox, order)
             delivery_days.take_place(mailbox.tx, thread_id, order)
-        if not balances.grant_credit(mailbox, thread_id, order):
+        if not has_credit:
             _explain_review(mailbox, thread_id, order, guest_messages.CREDIT_HOLD)
         elif not can_hold:
             _explain_review(mailbox, thread_id, order, guest_messages.NOT_RESERVED)
@@ -108,8 +107,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
 
 
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
-    """End an order that has expired, was quoted too often or comes from a refused guest, and return whether it did."""
-    is_refused = guest_limits.is_refused(mailbox.tx, order)
+    """End an order that has expired, was quoted too often or comes from a blocked buyer, and return whether it did."""
+    is_refused = blocklist.is_refused(mailbox, order)
     quote_count = sum(
         event.kind is events.OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history
     )

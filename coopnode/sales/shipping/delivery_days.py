@@ -25,6 +25,7 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.orders.models import EventBody, OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests import limits
 from coopnode.sales.schemas import DeliveryDaysSchema
 from coopnode.sales.shipping.schedules import DeliverySchedule
 from coopnode.storage import Transaction
@@ -121,10 +122,29 @@ def has_place(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     return schedule is None or date.fromisoformat(booking[1]) in schedule.list_open_days(terms.now_ms)
 
 
+def is_within_limit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Return whether one more unsecured order may take a place on its day.
+
+    Where the share is less than one place, a day's first order gets it, within the share of all offered days together.
+    """
+    tx, booking = mailbox.tx, _get_booking(order)
+    if booking is None or tx.delivery_bookings.get(thread_id) == booking:
+        return True
+    (method, day), terms = booking, SellerTerms(tx, mailbox.context, mailbox.context.member_id)
+    schedule, percent = load_schedules(terms).get(method), limits.get_share_percent(tx, thread_id)
+    if schedule is None or not schedule.capacity:
+        return True
+    days = replace(schedule, full=()).list_open_days(terms.now_ms)
+    counts = tx.delivery_bookings.count_by_day(method, str(min(days, default=day)), only_unsecured=True)
+    if places := schedule.capacity * percent // 100:
+        return counts.get(day, 0) < places
+    return day not in counts and 100 * sum(counts.values()) < percent * schedule.capacity * len(days)
+
+
 def take_place(tx: Transaction, thread_id: bytes, order: OrderState) -> None:
     """Book an order's day, if it has one. For an order that is not yet accepted, call `has_place` first."""
     if (booking := _get_booking(order)) is not None:
-        tx.delivery_bookings.save(thread_id, *booking)
+        tx.delivery_bookings.save(thread_id, *booking, is_unsecured=limits.is_unsecured(tx, thread_id, order))
 
 
 def sync_booking(tx: Transaction, thread_id: bytes, order: OrderState, status: OrderStatus) -> None:

@@ -11,9 +11,11 @@ class DeliveryBookingTable:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
 
-    def save(self, thread_id: bytes, method: str, day: str) -> None:
+    def save(self, thread_id: bytes, method: str, day: str, *, is_unsecured: bool) -> None:
         """Give an order a place on a day of a shipping method, instead of any that it had."""
-        self._db.execute("INSERT OR REPLACE INTO delivery_bookings VALUES (?, ?, ?)", (thread_id, method, day))
+        self._db.execute(
+            "INSERT OR REPLACE INTO delivery_bookings VALUES (?, ?, ?, ?)", (thread_id, method, day, int(is_unsecured))
+        )
 
     def get(self, thread_id: bytes) -> tuple[str, str] | None:
         """Return an order's shipping method and day, or None if it has no place."""
@@ -24,7 +26,10 @@ class DeliveryBookingTable:
         """Release an order's place, if it has one."""
         self._db.execute("DELETE FROM delivery_bookings WHERE thread = ?", (thread_id,))
 
-    def count_by_day(self, method: str, first_day: str) -> dict[str, int]:
+    def count_by_day(self, method: str, first_day: str, *, only_unsecured: bool = False) -> dict[str, int]:
         """Return the number of orders on each day from *first_day* that has any."""
-        sql = "SELECT day, count(*) FROM delivery_bookings WHERE method = ? AND day >= ? GROUP BY day ORDER BY day"
-        return {day: int(count) for day, count in self._db.execute(sql, (method, first_day))}
+        sql = (
+            "SELECT day, count(*) FROM delivery_bookings WHERE method = ? AND day >= ? AND is_unsecured >= ?"
+            " GROUP BY day ORDER BY day"
+        )
+        return {day: int(count) for day, count in self._db.execute(sql, (method, first_day, int(only_unsecured)))}

@@ -354,18 +354,19 @@ class OrderTable:
         return int(row[0])
 
     def get_unsecured_milli(
-        self, exclude_thread_id: bytes, skus: Iterable[str] | None = None
+        self, exclude_thread_id: bytes, now_ms: int, skus: Iterable[str] | None = None
     ) -> dict[str, tuple[int, int]]:
-        """Return by SKU what unpaid guest orders hold, and how much of that is deducted from the published stock."""
+        """Return by SKU what quotes and unsecured orders hold, and how much of that is deducted from the stock."""
         select = (
             "SELECT sku, sum(quantity_milli), sum(CASE WHEN expires_at_ms = 0 THEN quantity_milli ELSE 0 END)"
             " FROM stock_reservations WHERE is_unsecured = 1 AND thread <> ?"
+            " AND (expires_at_ms = 0 OR expires_at_ms > ?)"
         )
         if skus is None:
-            rows = self._db.execute(f"{select} GROUP BY sku", (exclude_thread_id,)).fetchall()
+            rows = self._db.execute(f"{select} GROUP BY sku", (exclude_thread_id, now_ms)).fetchall()
         else:
             select += " AND sku = ? GROUP BY sku"
-            rows = [row for sku in skus for row in self._db.execute(select, (exclude_thread_id, sku))]
+            rows = [row for sku in skus for row in self._db.execute(select, (exclude_thread_id, now_ms, sku))]
         return {sku: (int(held_milli), int(deducted_milli)) for sku, held_milli, deducted_milli in rows}
 
     def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:

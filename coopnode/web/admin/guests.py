@@ -1,4 +1,4 @@
-"""Admin page for the limits on guest orders, and for erasing a guest's data."""
+"""Admin page for the limits on unpaid orders, for blocking buyers and for erasing a guest's data."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.sales.guests.rpc_schemas import (
-    BlockGuests,
+    BlockBuyer,
     CloseCompany,
     EraseGuestData,
     GetGuestSettings,
@@ -31,7 +31,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the guest limit routes."""
 
     async def show_guest_settings(request: web.Request) -> web.StreamResponse:
-        """Show the limits and the blocked nodes."""
+        """Show the limits and the blocked buyers."""
         return await render(request, {}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
@@ -41,6 +41,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 "form": {name: form.get(name, str(value)) for name, value in asdict(settings.limits).items()},
                 "guest_email": form.get("email", ""),
+                "entered_buyer": form.get("buyer", ""),
                 "companies": hosted.companies,
                 "blocked": settings.blocked,
                 "members": catalog.list_members(include_hidden=True),
@@ -58,12 +59,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="saved")
 
-    async def block_guests(request: web.Request, form: Form) -> web.StreamResponse:
-        """Refuse the guests of `member`, or with `unblock` admit them again."""
+    async def block_buyer(request: web.Request, form: Form) -> web.StreamResponse:
+        """Refuse `buyer` or whoever placed `order`, or with `unblock` admit them again."""
         try:
-            await admin.node.execute(BlockGuests(form.get("member", ""), "unblock" not in form))
+            await admin.node.execute(
+                BlockBuyer(form.get("buyer", ""), "unblock" not in form, form.get("order", ""), "site_only" in form)
+            )
         except NodeError as error:
-            return await render(request, {}, translate_message(error))
+            return await render(request, form, translate_message(error))
         return see_other(PATH, done="saved")
 
     async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
@@ -86,7 +89,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/erase", erase_guest, Permission.SETTINGS_WRITE)
     yield admin.page_route(PATH, show_guest_settings, Permission.SETTINGS_READ)
     yield admin.form_route(PATH, save_limits, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/block", block_guests, Permission.SETTINGS_WRITE)
+    yield admin.form_route(f"{PATH}/block", block_buyer, Permission.SETTINGS_WRITE)
 
 
 def _parse_number(text: str) -> int:

@@ -1071,11 +1071,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "EmailConsent.NONE if own_guest is None",
             "EmailConsent.CONFIRMED if own_guest is None",
-            "unit/sales/orders/test_guest_limits.py::test_only_confirmation_on_the_sellers_own_site_lifts_the_limit",
+            "unit/sales/orders/test_guest_limits.py::test_only_confirmation_on_the_sellers_own_site_raises_the_limit",
         ),
+    ),
+    *_in_file(
+        "coopnode/sales/guests/blocklist.py",
         (
-            "return is_pending and",
-            "return False and",
+            "if not is_pending or",
+            "if True or",
             "unit/sales/orders/test_guest_limits.py::test_seller_refuses_the_guests_of_one_node",
         ),
     ),

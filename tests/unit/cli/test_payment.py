@@ -50,6 +50,6 @@ def test_buyer_chooses_a_method_and_the_seller_follows_up(market: OrderEnvironme
 def test_guest_limits_are_set_and_nodes_blocked(market: OrderEnvironment) -> None:
     anna = open_offline_cli(market, "anna")
     assert anna.run_json("guest", "set", "--stock-percent", "20")["limits"]["stock_percent"] == 20
-    assert "Blocked nodes: bert" in anna.invoke("guest", "block", "bert").output
+    assert "Blocked buyers: bert" in anna.invoke("guest", "block", "bert").output
     anna.run_json("guest", "unblock", "bert")
-    assert "Blocked nodes: none" in anna.invoke("guest", "show").output
+    assert "Blocked buyers: none" in anna.invoke("guest", "show").output

@@ -97,7 +97,7 @@ def test_group_buy_closes_at_deadline_or_when_full(group_buy_env: GroupBuyEnviro
         group_buy_env.create_group_buy(max_pieces=24, title="Oil"),
     )
     group_buy_env.join(by_time, cora=24)
-    group_buy_env.join(by_number, cora=20)
+    group_buy_env.join(by_number, bert=8, cora=12)
     with pytest.raises(InvalidInputError, match="Only 4 units of Oil are left"):
         group_buy_env.join(by_number, dora=5)
     group_buy_env.join(by_number, dora=4)

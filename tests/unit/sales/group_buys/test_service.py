@@ -20,9 +20,11 @@ from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.treasury import sales
+from coopnode.sales.customers.rpc_schemas import SetCustomerTerms
 from coopnode.sales.group_buys import labels
 from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.group_buys.rpc_schemas import CancelGroupBuy
+from coopnode.sales.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
@@ -128,6 +130,7 @@ def test_dormant_member_keeps_their_share(group_buy_env: GroupBuyEnvironment) ->
 
 def test_huge_price_does_not_crash_the_node(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy = group_buy_env.create_group_buy(max_piece_price="9999999999999.99", min_quantity=1, organizer_pieces=10)
+    group_buy_env.execute("anna", rpc(SetGuestLimits), stock_percent=100)
     group_buy_env.join(group_buy, cora=500_000)
     assert group_buy_env.view_group_buy("cora", group_buy)["own_share"]["is_enrolled"]
     group_buy_env.close_group_buy(group_buy)
@@ -368,6 +371,18 @@ def request_raw_share(
     return environment.net.run_operation("bert", rpc(GetOrder), order=thread_id.hex())
 
 
+def test_one_member_cannot_fill_a_group_buy_and_can_be_blocked(group_buy_env: GroupBuyEnvironment) -> None:
+    def count_claimed() -> Any:
+        return group_buy_env.view_group_buy("bert", group_buy)["products"][0]["claimed_pieces"]
+
+    group_buy = group_buy_env.create_group_buy(max_pieces=30)
+    for pieces in (30, 10, 10, 5):
+        request_raw_share(group_buy_env, "cora", group_buy, ("oil", pieces))
+    assert count_claimed() == 15
+    group_buy_env.execute("bert", rpc(BlockBuyer), buyer="cora")
+    assert count_claimed() == 0
+
+
 def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy = group_buy_env.create_group_buy(max_pieces=30)
     for details, reason in (
@@ -384,6 +399,7 @@ def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -
         (request_raw_share(group_buy_env, "cora", group_buy, ("oil", 31)), labels.FULL_MESSAGE.id),
     ):
         assert (details["status"], details["history"][-1]["text"]) == ("rejected", reason)
+    group_buy_env.execute("bert", rpc(SetCustomerTerms), customer="dora", status="approved", currency="EUR")
     group_buy_env.join(group_buy, dora=24)
     group_buy_env.close_group_buy(group_buy)
     late = request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1))

@@ -1,4 +1,4 @@
-"""Stock is not given away on an anonymous word: the limit on unpaid guest orders, expiry and blocked nodes."""
+"""Stock is not given away on a buyer's word: the limit on unpaid orders, expiry and blocked buyers."""
 
 from __future__ import annotations
 
@@ -15,17 +15,19 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailSubscription
-from coopnode.sales.guests.rpc_schemas import BlockGuests, SetGuestLimits
+from coopnode.sales.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.sales.orders import notifications, reservations, seller_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
+from tests.unit.sales.customers.trade_environment import set_terms
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 
 LISTING = {"title": "Ten in stock", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}
@@ -40,7 +42,7 @@ def env(tmp_path: Path) -> OrderEnvironment:
 
 
 def order_as_guest(
-    env: OrderEnvironment, quantity: int, *, host: str = "bert", sku: str = "ten", token: str = ""
+    env: OrderEnvironment, quantity: int, *, host: str = "bert", sku: str = "ten", token: str = "", signed_in: str = ""
 ) -> str:
     """Order for pickup through the named member's site, and return the order's ID."""
     token, context = token or next(_TOKENS), env.net[host].context
@@ -48,7 +50,10 @@ def order_as_guest(
         env.net["anna"].member_id, ((sku, quantity),), PriceLimit(10**9, "EUR", "pick-up")
     )
     customer = {"name": "x", "email": "x@example.org"}
-    env.post.execute(host, lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}))
+    env.post.execute(
+        host,
+        lambda tx, context: checkout.check_out(tx, context, token, [draft], customer, {}, verified_email=signed_in),
+    )
     return context.database.read(checkout.list_checkout_orders, token)[0].thread_id.hex()
 
 
@@ -107,11 +112,11 @@ def test_only_full_payment_lifts_the_limit(env: OrderEnvironment) -> None:
     assert (view(env, order)["status"], get_available(env)) == ("accepted", 0)
 
 
-def test_only_confirmation_on_the_sellers_own_site_lifts_the_limit(env: OrderEnvironment) -> None:
+def test_only_confirmation_on_the_sellers_own_site_raises_the_limit(env: OrderEnvironment) -> None:
     for host, status in (("bert", "ordered"), ("anna", "accepted")):
         context = env.net[host].context
         context.config = replace(context.config, smtp_server="mail.example.org")
-        order = order_as_guest(env, 10, host=host, token="token")
+        order = order_as_guest(env, 7, host=host, token="token")
 
         def confirm(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
             checkout_id = checkout.hash_access_token("token")
@@ -152,10 +157,10 @@ def test_late_payment_for_an_expired_order_is_due_as_a_refund(env: OrderEnvironm
 
 def test_seller_refuses_the_guests_of_one_node(env: OrderEnvironment) -> None:
     waiting = order_as_guest(env, 10)
-    env.post.execute("anna", rpc(BlockGuests), member="bert")
+    env.post.execute("anna", rpc(BlockBuyer), buyer="bert", site_only=True)
     orders = waiting, order_as_guest(env, 1), order_as_guest(env, 1, host="anna"), env.buy(("ten", 1))
     assert [view(env, order)["status"] for order in orders] == ["rejected", "rejected", "accepted", "accepted"]
-    env.post.execute("anna", rpc(BlockGuests), member="bert", is_blocked=False)
+    env.post.execute("anna", rpc(BlockBuyer), buyer="bert", is_blocked=False)
     assert view(env, order_as_guest(env, 1))["status"] == "accepted"
 
 
@@ -190,3 +195,63 @@ def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeyp
     for status in ("quoted", "quoted", "rejected"):
         env.post.execute("bert", request_again)
         assert view(env, order)["status"] == status
+
+
+@pytest.mark.parametrize(("credit_limit", "available"), [(None, 10), ("1", 10), ("50", 0)])
+def test_member_takes_all_stock_only_within_agreed_credit(
+    env: OrderEnvironment, credit_limit: str | None, available: int
+) -> None:
+    if credit_limit:
+        set_terms(env, "bert", credit_limit=credit_limit)
+    order = env.buy(("ten", 10))
+    env.send_event("bert", order, "report_payment", amount_minor=5_000)
+    assert get_available(env) == available
+    if available:
+        act(env, order, "accept")
+    assert (view(env, order)["status"], get_available(env)) == ("accepted", 0)
+
+
+def test_quotes_and_orders_of_all_buyers_share_one_limit(env: OrderEnvironment) -> None:
+    env.buy(("ten", 3), price_limit=None)
+    env.buy(("ten", 2))
+    waiting = order_as_guest(env, 2)
+    assert (view(env, waiting)["status"], get_available(env)) == ("ordered", 5)
+    pass_days(env, 1 / 24)
+    assert (view(env, waiting)["status"], get_available(env)) == ("accepted", 6)
+
+
+def test_guests_claim_to_have_collected_frees_no_share(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 5, token="token")
+    act(env, order, "shipment", status="ready")
+    env.post.execute(
+        "bert", lambda tx, context: checkout.submit_buyer_event(tx, context, "token", order, OrderEventKind.RECEIVE, {})
+    )
+    assert view(env, order_as_guest(env, 2))["status"] == "ordered"
+
+
+def test_signing_in_confirms_the_address_but_cannot_drain_the_stock(env: OrderEnvironment) -> None:
+    context = env.net["anna"].context
+    context.config = replace(context.config, smtp_server="mail.example.org")
+    orders = [order_as_guest(env, quantity, host="anna", signed_in="x@example.org") for quantity in (7, 3)]
+    assert [view(env, order)["status"] for order in orders] == ["accepted", "ordered"]
+    assert "not reserved" not in str(view(env, orders[0])["history"])
+    env.post.execute("anna", rpc(SetGuestLimits), confirmed_percent=100)
+    assert get_available(env) == 0
+
+
+def test_blocked_member_can_neither_order_nor_keep_a_quote(env: OrderEnvironment) -> None:
+    quote = env.buy(("ten", 5), price_limit=None)
+    env.post.execute("anna", rpc(BlockBuyer), buyer="bert")
+    orders = quote, env.buy(("ten", 1)), order_as_guest(env, 1)
+    assert ({view(env, order)["status"] for order in orders}, get_available(env)) == ({"rejected"}, 10)
+
+
+def test_blocked_address_is_refused_on_every_site_and_not_stored(env: OrderEnvironment) -> None:
+    settings = env.post.execute("anna", rpc(BlockBuyer), order=order_as_guest(env, 1))
+    assert "x@example.org" not in str(settings)
+    assert {view(env, order_as_guest(env, 1, host=host))["status"] for host in ("anna", "bert")} == {"rejected"}
+    env.post.execute("anna", rpc(BlockBuyer), buyer="X+shop@example.org", is_blocked=False)
+    env.post.execute("anna", rpc(BlockBuyer), buyer="y@example.org")
+    assert view(env, order_as_guest(env, 1))["status"] == "accepted"
+    with pytest.raises(InvalidInputError, match="does not take orders from you"):
+        order_as_guest(env, 1, host="anna", signed_in="y@example.org")

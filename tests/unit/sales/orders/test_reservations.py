@@ -16,7 +16,6 @@ from coopnode.sales.orders import buyer_automation, reservations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.reservations import RESERVATION_COOLDOWN_MS, RESERVATION_TTL_MS
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderTable
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -61,7 +60,7 @@ def test_without_reservations_the_slower_buyer_is_rejected(
     order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Control test: even without reservations, the unit is not sold twice."""
-    monkeypatch.setattr(OrderTable, "get_reserved_milli", lambda *_, **__: 0)
+    monkeypatch.setattr(reservations, "reserve_for_quote", lambda *_: None)
     quoted_order = order_env.buy(("flour", 1), price_limit=None)
     assert order_env.view_order("bert", order_env.buy(("flour", 1)))["status"] == "accepted"
     order_env.send_event("bert", quoted_order, "place_order")
@@ -85,7 +84,8 @@ def test_quotes_cannot_reserve_all_stock(order_env: OrderEnvironment) -> None:
     assert [item is not None for item in reserved_until] == [False, True, False], (
         "quotes can reserve at most half of the stock in total"
     )
-    assert order_env.view_order("bert", order_env.buy(("flour", 5)))["status"] == "accepted"
+    order = order_env.buy(("flour", 5))
+    assert order_env.send_event("anna", order, "confirm_payment")["status"] == "accepted"
 
 
 def test_without_the_cap_one_quote_reserves_all_stock(
@@ -143,6 +143,7 @@ def repeat_quote_request(tx: Transaction, context: NodeContext, order: str) -> t
 def test_cancelled_and_returned_items_are_restocked_once(order_env: OrderEnvironment) -> None:
     set_flour_stock(order_env, 5)
     order = order_env.buy(("flour", 5))
+    order_env.send_event("anna", order, "accept")
     assert get_flour_stock(order_env) == "0"
     order_env.send_event("bert", order, "cancel", lines=[[0, 2]])
     assert get_flour_stock(order_env) == "2"
@@ -218,6 +219,7 @@ def test_each_sale_is_reported_to_the_source_feed_once(order_env: OrderEnvironme
 
     context.write(assign_to_feed)
     order = order_env.buy(("flour", 5), ("salt", 1))
+    order_env.send_event("anna", order, "accept")
     assert get_stock_changes() == [-5]
     order_env.send_event("bert", order, "cancel", lines=[[0, 2]])
     order_env.post.run_maintenance()

@@ -134,3 +134,17 @@ def test_invalid_schedules_are_explained(shop: OrderEnvironment) -> None:
     for fields, message in cases:
         with pytest.raises(InvalidInputError, match=message):
             set_days(shop, **fields)
+
+
+def test_unpaid_orders_take_only_a_share_of_a_day(shop: OrderEnvironment) -> None:
+    set_days(shop, capacity=4)
+    orders = [shop.buy(("flour", 1), data={"delivery_date": TUESDAY}) for _ in range(4)]
+    assert [shop.view_order("bert", order)["status"] for order in orders] == 2 * ["accepted"] + 2 * ["ordered"]
+    assert TUESDAY in list_published_days(shop)
+    assert shop.send_event("anna", orders[3], "confirm_payment")["status"] == "accepted"
+
+
+def test_unpaid_orders_cannot_take_the_only_place_of_every_day(shop: OrderEnvironment) -> None:
+    days = shop.view_order("bert", shop.buy(price_limit=None))["quote"]["shipping_methods"][0]["delivery_days"]["dates"]
+    statuses = [shop.view_order("bert", shop.buy(("flour", 1)))["status"] for _ in days]
+    assert statuses.count("accepted") == (len(days) + 1) // 2

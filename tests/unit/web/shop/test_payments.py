@@ -193,10 +193,12 @@ async def test_seller_manages_methods_without_seeing_secrets_again(shop: Running
 async def test_seller_sets_guest_limits_and_blocks_a_node(shop: RunningNode) -> None:
     admin, path, member = await log_in_admin(shop), "/admin/guests", shop.node.context.member_id.hex()
     assert (await admin.post_form(path, stock_percent="half", payment_days="3", pickup_days="5")).status == 400
-    assert (await admin.post_form(path, stock_percent="20", payment_days="3", pickup_days="5")).status == 303
-    assert (await admin.post_form(f"{path}/block", member=member)).status == 303
+    assert (
+        await admin.post_form(path, stock_percent="20", confirmed_percent="60", payment_days="3", pickup_days="5")
+    ).status == 303
+    assert (await admin.post_form(f"{path}/block", buyer=member)).status == 303
     assert {"20", "3", "5", member} <= set(parse_page(await admin.get(path)).attribute_values("input", "value"))
-    assert (await admin.post_form(f"{path}/block", member=member, unblock="1")).status == 303
+    assert (await admin.post_form(f"{path}/block", buyer=member, unblock="1")).status == 303
     assert member not in parse_page(await admin.get(path)).attribute_values("input", "value")
 
 
