@@ -301,6 +301,8 @@ CREATE TABLE companies (
     customer_id BLOB NOT NULL,
     encrypted_seed BLOB NOT NULL,
     home_sequence INTEGER NOT NULL,
+    transfer_key BLOB NOT NULL,
+    encrypted_transfer_seed BLOB NOT NULL,
     name TEXT NOT NULL,
     street TEXT NOT NULL,
     postcode TEXT NOT NULL,
@@ -325,6 +327,8 @@ CREATE TABLE company_users (
     language TEXT NOT NULL,
     user_id INTEGER,
     personal_account_id INTEGER,
+    invited_by INTEGER,
+    has_punchout_secret INTEGER NOT NULL,
     PRIMARY KEY (account_id, email)
 ) STRICT;
 CREATE INDEX company_users_by_user ON company_users (user_id);
@@ -725,6 +729,9 @@ CREATE TABLE trade_accounts (
     statement_revision INTEGER NOT NULL,
     statement_thread BLOB NOT NULL,
     updated_at_ms INTEGER NOT NULL,
+    candidate BLOB NOT NULL,
+    transfer_key BLOB NOT NULL,
+    home_revision INTEGER NOT NULL,
     PRIMARY KEY (customer_id, seller)
 ) STRICT;
 CREATE INDEX trade_accounts_by_status ON trade_accounts (status, seller);

@@ -231,6 +231,7 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     await check_page(ada, "company-settings")
     await ada.get_by_label("New passphrase").fill(PASSPHRASE)
     export = await download(ada, "Export company account")
+    assert f"{ADA} has exported your company account" in [email["Subject"] for email in await take_emails(nodes[2])]
     enable_email(sellers[1])
     moved = await sign_in(browser, sellers[1], ADA)
     await moved.get_by_text("Move a company account to this site").click()
@@ -242,4 +243,10 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     await moved.get_by_role("link", name="Spend").click()
     check_invoices(await download(moved, "Download invoices"))
     await moved.goto(f"{sellers[1].url}/account/company/suppliers")
+    await reload_until(moved, re.compile("Your terms apply here once"), 2)
+    await check_page(moved, "company-move-waiting")
+    await ada.get_by_role("link", name="Suppliers").click()
+    await reload_until(ada, "Move requested", 3)
+    await check_page(ada, "company-move-requested")
+    await press(ada, "Confirm move")
     await reload_until(moved, re.compile("Invoices are due in 30 days"), 2)

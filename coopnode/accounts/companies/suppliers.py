@@ -7,15 +7,16 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from coopnode.accounts.companies import registration, users
+from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.orders.trade_accounts import AccountStatus
+from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
 from coopnode.sales.customers import accounts, operations
-from coopnode.sales.customers.accounts import CompanyCredentials
-from coopnode.sales.orders.company_keys import load_company_seed
+from coopnode.sales.customers.accounts import load_credentials
 from coopnode.storage import Transaction
 from coopnode.storage.tables.companies import CompanyRole, CompanyRow
+from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 
 def apply_to_sellers(
@@ -30,7 +31,7 @@ def apply_to_sellers(
         "email": company.email or access.user.email,
         **{name: value for name in ("phone", "vat_id", "peppol") if (value := getattr(company, name))},
     }
-    operations.apply_to_sellers(mailbox, sellers, details, text, _load_credentials(context, company))
+    operations.apply_to_sellers(mailbox, sellers, details, text, load_credentials(context, company))
     return None, mailbox.post_commit
 
 
@@ -41,19 +42,39 @@ def list_supplier_ids(tx: Transaction, company: CompanyRow) -> list[bytes]:
 
 
 def announce_home(mailbox: MessageBox, company: CompanyRow, sellers: Iterable[bytes]) -> None:
-    """Tell those of *sellers* who are members, and the suppliers known here, that this node is the company's home."""
-    roster, credentials = mailbox.context.require_membership().roster, _load_credentials(mailbox.context, company)
+    """Tell those of *sellers* who are members, and the suppliers known here, that the company is on this node."""
+    roster, credentials = mailbox.context.require_membership().roster, load_credentials(mailbox.context, company)
     for seller in dict.fromkeys([*sellers, *list_supplier_ids(mailbox.tx, company)]):
         if roster.is_member(seller):
             accounts.announce_move(mailbox, seller, credentials)
 
 
-def erase_accounts(tx: Transaction, company: CompanyRow, own_id: bytes) -> None:
-    """Erase a company's copies of its accounts. The one with this node's member, *own_id*, is that seller's record."""
+def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str) -> tuple[None, PostCommit]:
+    """As an administrator, let the trade accounts follow to the member whose hex ID is *site*. Raises NodeError."""
+    company, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company, MessageBox(tx, context)
+    rows = [row for row in _list_own_accounts(mailbox, company) if site and row.candidate.hex() == site]
+    if not rows:
+        raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
+    for row in rows:
+        accounts.send_instruction(mailbox, row, TradeMessageType.CONFIRM, candidate=row.candidate)
+    return None, mailbox.post_commit
+
+
+def _list_own_accounts(mailbox: MessageBox, company: CompanyRow) -> list[TradeAccountRow]:
+    """Return the accounts with current members for which this node is the company's home."""
+    roster = mailbox.context.require_membership().roster
+    rows = mailbox.tx.trade_accounts.list_by_customer(company.customer_id)
+    return [row for row in rows if row.home == mailbox.context.member_id and roster.is_member(row.seller)]
+
+
+def close_accounts(mailbox: MessageBox, company: CompanyRow) -> None:
+    """Give up a company's accounts, so that an old export cannot revive them here, and erase its copies of them.
+
+    The account with this node's member is that seller's record, and stays. Raises NodeError.
+    """
+    tx = mailbox.tx
+    for row in _list_own_accounts(mailbox, company) if mailbox.context.is_member else ():
+        accounts.send_instruction(mailbox, row, TradeMessageType.CLOSE)
     for row in tx.trade_accounts.list_by_customer(company.customer_id):
-        if row.seller != own_id:
+        if row.seller != mailbox.context.member_id:
             accounts.erase_account(tx, row)
-
-
-def _load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCredentials:
-    return CompanyCredentials(company.customer_id, load_company_seed(context, company), company.home_sequence)

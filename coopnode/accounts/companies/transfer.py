@@ -26,14 +26,17 @@ from coopnode.accounts.standing_orders import operations as standing_orders
 from coopnode.accounts.standing_orders.models import StandingOrder
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.environment import Environment
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto import keys
 from coopnode.sales.cart import checkout
+from coopnode.sales.customers.accounts import announce_import, load_credentials
 from coopnode.sales.orders import company_keys
+from coopnode.sales.orders.company_emails import notify_administrators
 from coopnode.sales.orders.company_users import release_user
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
@@ -46,6 +49,7 @@ MAX_IMPORTED_BYTES = 20 * MAX_ARCHIVE_BYTES
 """Limit for all companies together, since anyone can import one."""
 _ALL = 2**31 - 1
 _Time = Annotated[int, Meta(ge=0, le=2**42)]
+_Seed = Annotated[bytes, Meta(min_length=keys.SEED_BYTES, max_length=keys.SEED_BYTES)]
 _Text = Annotated[str, Meta(max_length=purchases.MAX_NOTE_CHARS)]
 
 
@@ -77,7 +81,10 @@ class CompanyArchive(Struct, frozen=True, kw_only=True):
     """All that a company takes to another node of the same co-op."""
 
     coop_id: bytes
-    seed: Annotated[bytes, Meta(min_length=keys.SEED_BYTES, max_length=keys.SEED_BYTES)]
+    seed: _Seed
+    transfer_seed: _Seed
+    home: bytes
+    """The member whose node made the export."""
     home_sequence: _Time
     details: CompanyDetails
     sites: list[PostalAddress]
@@ -100,6 +107,8 @@ def export_company(tx: Transaction, context: NodeContext, user_id: int, *, with_
     archive = CompanyArchive(
         coop_id=context.require_membership().origin_id,
         seed=company_keys.load_company_seed(context, company),
+        transfer_seed=company_keys.load_transfer_seed(context, company),
+        home=context.member_id,
         home_sequence=company.home_sequence,
         details=registration.get_details(company),
         sites=list(saved_details.list_addresses(tx, account_id).values()),
@@ -127,6 +136,28 @@ def export_company(tx: Transaction, context: NodeContext, user_id: int, *, with_
             size=MAX_ARCHIVE_MIB,
         )
     return data
+
+
+def report_export(tx: Transaction, context: NodeContext, user_id: int) -> None:
+    """Tell all administrators of an export. Call it before handing out the file. Raises NodeError."""
+    access = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR)
+    subject = Message("{email} has exported your company account", email=access.user.email)
+    text = Message("The file holds the company's key, orders and invoices. To revoke it, replace the key:")
+    notify_administrators(tx, context, access.company.account_id, subject, text)
+
+
+def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> tuple[None, PostCommit]:
+    """Replace the transfer key, so that suppliers refuse all earlier exports and open moves. Raises NodeError."""
+    access, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
+    sequence = max(access.company.home_sequence + 1, context.env.now_ms())
+    company = replace(company_keys.set_transfer_key(context, access.company), home_sequence=sequence)
+    tx.companies.save(company)
+    suppliers.announce_home(mailbox, company, ())
+    text = Message(
+        "{email} has revoked all earlier exports. Export the account again to have a backup:", email=access.user.email
+    )
+    notify_administrators(tx, context, company.account_id, Message("Your company's key was replaced"), text)
+    return None, mailbox.post_commit
 
 
 def encrypt_archive(env: Environment, data: bytes, passphrase: str) -> bytes:
@@ -157,6 +188,7 @@ def import_company(
 ) -> tuple[CompanyRow, PostCommit]:
     """Make this node a company's home, with the user as an administrator. Its other users are invited again.
 
+    Its trade accounts follow once the previous home or each seller confirms.
     If the company is already here, its administrator's import only restores the key and updates the history.
     Raises NodeError; the caller must roll back.
     """
@@ -172,12 +204,14 @@ def import_company(
     else:
         users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR)
     company = replace(
-        company,
+        company_keys.set_transfer_key(context, company, _choose_transfer_seed(context, company, archive)),
         encrypted_seed=company_keys.encrypt_company_seed(context, archive.seed),
         home_sequence=max(company.home_sequence, archive.home_sequence + 1, context.env.now_ms()),
     )
     tx.companies.save(company)
     suppliers.announce_home(mailbox, company, archive.suppliers)
+    if archive.home != context.member_id and context.require_membership().roster.is_member(archive.home):
+        announce_import(mailbox, archive.home, load_credentials(context, company))
     _import_history(tx, context, company.account_id, archive)
     if tx.companies.measure_imports() > MAX_IMPORTED_BYTES:
         raise InvalidInputError(
@@ -206,7 +240,7 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
         unplaced = [row for row in rows if row.status in purchases.UNPLACED_STATUSES]
         quotes += unplaced
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
-    suppliers.erase_accounts(tx, company, context.member_id)
+    suppliers.close_accounts(mailbox, company)
     for user in tx.companies.list_users(account_id):
         release_user(tx, user)
     tx.companies.delete(account_id)
@@ -218,6 +252,15 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
         tx.orders.revoke_guest_access(row.thread_id)
     tx.notifications.delete_orphaned_tokens()
     return mailbox.post_commit
+
+
+def _choose_transfer_seed(context: NodeContext, company: CompanyRow, archive: CompanyArchive) -> bytes | None:
+    """Return the newer of the two transfer keys, so that an old export never brings back its own; None if lost."""
+    if archive.home_sequence >= company.home_sequence:
+        return archive.transfer_seed
+    with suppress(NodeError):
+        return company_keys.load_transfer_seed(context, company)
+    return None
 
 
 def _import_history(tx: Transaction, context: NodeContext, account_id: int, archive: CompanyArchive) -> None:
@@ -276,4 +319,4 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
         users.save_user(tx, context, access, entered, can_wait=True)
     for content in archive.standing_orders:
         standing_orders.import_standing_order(tx, context, user_id, msgspec.json.decode(content, type=StandingOrder))
-    return company
+    return company_keys.set_transfer_key(context, company, archive.transfer_seed)

@@ -12,8 +12,8 @@ from coopnode.core.context import NodeContext
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.orders.company_emails import queue_email as queue_email  # re-exported
+from coopnode.sales.orders.company_users import end_roles, require_other_administrator
 from coopnode.sales.orders.company_users import remove_user as remove_user  # re-exported
-from coopnode.sales.orders.company_users import require_other_administrator
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.companies import CompanyRole, CompanyRow, CompanyUserRow
@@ -101,11 +101,14 @@ def save_user(
     user = replace(
         known.get(email) or CompanyUserRow(account_id, email, entered.roles, language=access.user.language),
         roles=entered.roles,
+        invited_by=access.user.user_id,
         order_limit_minor=entered.order_limit_minor,
         monthly_limit_minor=entered.monthly_limit_minor,
     )
     tx.companies.save_user(user)
-    if email not in known and context.config.smtp_server:
+    if email in known:
+        end_roles(tx, context, user, known[email].roles & ~user.roles)
+    elif context.config.smtp_server:
         _send_invitation(tx, context, access, user, can_wait=can_wait)
 
 

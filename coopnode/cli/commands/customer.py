@@ -12,6 +12,7 @@ from coopnode.sales.customers.rpc_schemas import (
     AddPrepaidCredit,
     ApplyToSuppliers,
     CustomerView,
+    DecideCustomerMove,
     GetCustomer,
     IssueMonthlyInvoice,
     ListCustomers,
@@ -119,6 +120,21 @@ def decline_customer(state: CliContext, name: str, *, note: str, as_json: bool) 
     _print_customer(state.execute(SetCustomerTerms(name, "declined", note=note)), as_json=as_json)
 
 
+@customer.command("move")
+@click.argument("name", metavar="CUSTOMER")
+@click.argument("site")
+@click.option("--refuse", is_flag=True, help="Keep the account where it is.")
+@json_option
+@with_examples('coopnode customer move "Corner Cafe" bakery')
+@pass_state
+def decide_move(state: CliContext, name: str, site: str, *, refuse: bool, as_json: bool) -> None:
+    """Confirm a requested move to the member's SITE.
+
+    Anyone with an export of the company's account can request one, so first ask a contact whom you know.
+    """
+    _print_customer(state.execute(DecideCustomerMove(name, site, not refuse)), as_json=as_json)
+
+
 @customer.command("top-up")
 @click.argument("name", metavar="CUSTOMER")
 @click.argument("amount")
@@ -214,6 +230,7 @@ def _print_customer(view: CustomerView, *, as_json: bool) -> None:
         "Customer": f"{view.name} ({view.customer[:8]})",
         "Status": view.status,
         "Home site": view.home_name,
+        "Asks to move to": view.candidate_name,
         "Address": address
         and " ".join(f"{address.street}, {address.postcode} {address.city}, {address.country}".split()),
         "Email": view.email,

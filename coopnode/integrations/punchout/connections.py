@@ -9,7 +9,7 @@ import hashlib
 import hmac
 from base64 import urlsafe_b64encode
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import SplitResult, unquote, urlsplit
 
 import msgspec
@@ -85,6 +85,10 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
         )
     )
     tx.punchout.delete_sessions(context.env.now_ms(), account_id=account_id)
+    is_new = previous is None or secret != decrypt_secret(context, previous.secret)
+    for user in users.list_active_users(tx, account_id):
+        if is_new or user.user_id == user_id:  # whoever sets the outbound URL can have the secret sent there
+            tx.companies.save_user(replace(user, has_punchout_secret=int(user.user_id == user_id)))
 
 
 def encrypt_secret(context: NodeContext, secret: str) -> bytes:

@@ -14,6 +14,7 @@ from coopnode.storage.tables.notifications import NotificationRow
 # A company's name is a stranger's text, and webhooks may go to a third party, so it is left out.
 _SELLER_SUBJECTS = {
     TradeEvent.APPLIED: Message("A business has applied for a trade account with you."),
+    TradeEvent.MOVE_REQUESTED: Message("Someone asks to move a business customer's account to another site."),
     TradeEvent.MOVED: Message("A business customer now orders through another site."),
     TradeEvent.INVOICE_FAILED: Message("A monthly invoice could not be issued."),
 }

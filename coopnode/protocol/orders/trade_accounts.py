@@ -13,6 +13,7 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto import keys, signing
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
@@ -27,10 +28,14 @@ MAX_OPEN_INVOICES = 200
 
 
 class TradeMessageType(StrEnum):
-    """What a message says. The customer sends the first two, and the seller the others."""
+    """What a message says. The customer sends `CUSTOMER_TYPES`, and the seller the others."""
 
     APPLICATION = "application"
     MOVE = "move"
+    IMPORT = "import"
+    CONFIRM = "confirm"
+    CLOSE = "close"
+    HOME = "home"
     TERMS = "terms"
     STATEMENT = "statement"
     CREDIT = "credit"
@@ -45,17 +50,33 @@ class AccountStatus(StrEnum):
     DECLINED = "declined"
 
 
-CUSTOMER_TYPES = (TradeMessageType.APPLICATION, TradeMessageType.MOVE)
 PRIVATE_FIELDS = events.PRIVATE_FIELDS | {"text": validation.text(1, 2_000, multiline=True)}
 _COUNTER = validation.integer(0, 2**53)
 _AMOUNT = validation.integer(0, MAX_PRICE_MINOR)
 _SIGNED_AMOUNT = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
 _LABEL = validation.text(1, 100)
 _COMMON = {"type": validation.one_of(*TradeMessageType), "customer": validation.blob(1, 32), "revision": _COUNTER}
-_PROOF = {"sequence": _COUNTER, "signature": validation.binary(keys.SIGNATURE_BYTES)}
+_KEY, _SIGNATURE = validation.binary(COMPANY_KEY_BYTES), validation.binary(keys.SIGNATURE_BYTES)
+_MEMBER = validation.binary(MEMBER_ID_BYTES)
+_PROOF = {
+    "sequence": validation.integer(0, 2**52),
+    "signature": _SIGNATURE,
+    "transfer_key": _KEY,
+    "transfer_signature": _SIGNATURE,
+}
 _OPEN_INVOICE = validation.tuple_of(("number", _LABEL), ("due_ms", _COUNTER), ("amount_minor", _AMOUNT))
 _Fields = dict[str, validation.FieldValidator]
+_COMPANY_SCHEMAS: dict[str, _Fields] = {
+    TradeMessageType.APPLICATION: _PROOF,
+    TradeMessageType.MOVE: _PROOF,
+    TradeMessageType.IMPORT: _PROOF,
+    TradeMessageType.CONFIRM: {"candidate": _MEMBER},
+    TradeMessageType.CLOSE: {},
+}
+CUSTOMER_TYPES = tuple(_COMPANY_SCHEMAS)
+_COMPANY_ONLY_TYPES = {*CUSTOMER_TYPES, TradeMessageType.HOME} - {TradeMessageType.APPLICATION}
 _SELLER_SCHEMAS: dict[str, tuple[_Fields, _Fields]] = {
+    TradeMessageType.HOME: ({"sequence": _COUNTER}, {"home": _MEMBER, "candidate": _MEMBER, "transfer_key": _KEY}),
     TradeMessageType.TERMS: (
         {
             "application": _COUNTER,
@@ -93,7 +114,7 @@ def get_seller_and_home(message: DirectMessage) -> tuple[bytes, bytes]:
 
 
 def sign_company_message(coop_id: bytes, thread_id: bytes, body: Mapping[str, Any], seed: bytes) -> bytes:
-    """Return the `signature` field of a company's message. The thread ID binds it to the home node and the seller."""
+    """Return either signature of a company's message. The thread ID binds it to the home node and the seller."""
     return signing.sign_object(TRADE_ACCOUNT, coop_id, _encode_claim(thread_id, body), seed).signature
 
 
@@ -108,20 +129,25 @@ def check_trade_message(message: DirectMessage) -> None:
     if customer[-1]:
         is_valid = len(body["customer"]) == COMPANY_KEY_BYTES
     else:
-        is_valid = body["customer"] == get_party_member_id(customer) and body["type"] != TradeMessageType.MOVE
+        is_valid = body["customer"] == get_party_member_id(customer) and body["type"] not in _COMPANY_ONLY_TYPES
     if seller[-1] or not is_valid:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "the customer must be a company or the member itself")
-    required, optional = (_PROOF if customer[-1] else {}, {}) if is_from_customer else _SELLER_SCHEMAS[body["type"]]
+    required, optional = (
+        (_COMPANY_SCHEMAS[body["type"]] if customer[-1] else {}, {})
+        if is_from_customer
+        else _SELLER_SCHEMAS[body["type"]]
+    )
     validation.check_fields(body, _COMMON | required, optional)
 
 
 def verify_company_signature(message: DirectMessage, coop_id: bytes) -> None:
-    """Raise ProtocolError (bad_key, bad_signature) if a valid message's `signature` is not the company's."""
+    """Raise ProtocolError (bad_key, bad_signature) if a valid message's signatures do not match its keys."""
     body = message.body
     if "signature" in body:
-        signed = signing.SignedObject(body["signature"], _encode_claim(message.thread_id, body))
-        signing.verify_object(signed, TRADE_ACCOUNT, coop_id, body["customer"])
+        for signature, key in (("signature", "customer"), ("transfer_signature", "transfer_key")):
+            signed = signing.SignedObject(body[signature], _encode_claim(message.thread_id, body))
+            signing.verify_object(signed, TRADE_ACCOUNT, coop_id, body[key])
 
 
 def _encode_claim(thread_id: bytes, body: Mapping[str, Any]) -> bytes:
-    return encode([thread_id, body["type"], body["sequence"], body["revision"]])
+    return encode([thread_id, body["type"], body["sequence"], body["revision"], body["transfer_key"]])

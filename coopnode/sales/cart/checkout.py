@@ -135,7 +135,7 @@ def check_out(
             raise InvalidInputError(
                 "This shop does not take orders from you or through this site. Please contact the shop."
             )
-        if customer.get("email", "").lower() == verified_email and context.config.smtp_server:
+        if parse_email(customer.get("email", "")).lower() == verified_email and context.config.smtp_server:
             # This node decides on its own sale at once. Email about it starts below, with the confirmation.
             subscription = email_consent.identify_subscription(context, checkout_id, verified_email)
             tx.email_subscriptions.add(*subscription, EmailConsent.WITHDRAWN)

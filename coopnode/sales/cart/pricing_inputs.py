@@ -39,6 +39,8 @@ class SellerTerms:
         self.member_id = member_id
         self.is_own = member_id == context.member_id
         self.now_ms = context.env.now_ms()
+        self.buyer_site = context.member_id
+        """The member through whose node the buyer comes. A company has contract prices only on its home node."""
         self._operators: dict[bytes, StorefrontOperator] = {}
         self._contracts: dict[bytes, CustomerContract] = {}
 
@@ -96,7 +98,7 @@ class SellerTerms:
     def get_contract(self, customer: bytes) -> CustomerContract:
         """Return the seller's price lists for a member or company."""
         if customer not in self._contracts:
-            lists = list_customer_lists(self._tx, self._context.member_id, customer)
+            lists = list_customer_lists(self._tx, self._context.member_id, customer, self.buyer_site)
             own_lists = (row for row in lists if row.seller == self.member_id)
             self._contracts[customer] = CustomerContract(self._tx, own_lists, customer, self.now_ms)
         return self._contracts[customer]

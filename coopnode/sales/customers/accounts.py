@@ -12,7 +12,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 from coopnode.protocol.orders.models import OrderState
@@ -23,7 +25,9 @@ from coopnode.protocol.orders.trade_accounts import (
     sign_company_message,
 )
 from coopnode.sales.orders import loading
+from coopnode.sales.orders.company_keys import load_company_seed, load_transfer_seed
 from coopnode.storage import Transaction
+from coopnode.storage.tables.companies import CompanyRow
 from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 ACCOUNT_HOOKS: list[Callable[[MessageBox, TradeAccountRow, TradeAccountRow | None], None]] = []
@@ -41,6 +45,17 @@ class CompanyCredentials:
     """The Ed25519 private key."""
     sequence: int
     """How often the company has moved."""
+    transfer_seed: bytes
+
+
+def load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCredentials:
+    """Return what this node needs to speak for a company. Raises NodeError."""
+    return CompanyCredentials(
+        company.customer_id,
+        load_company_seed(context, company),
+        company.home_sequence,
+        load_transfer_seed(context, company),
+    )
 
 
 def find_order_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
@@ -74,8 +89,28 @@ def send_application(
 
 
 def announce_move(mailbox: MessageBox, seller: bytes, company: CompanyCredentials) -> None:
-    """Tell a seller that this node is now a company's home. The seller answers with the terms and a statement."""
+    """Tell a seller that this node claims a company's account or, if it is the home already, has a new key."""
     _send_to_seller(mailbox, seller, TradeMessageType.MOVE, 0, company, None)
+
+
+def announce_import(mailbox: MessageBox, former_home: bytes, company: CompanyCredentials) -> None:
+    """Tell the node that exported a company that this node has imported it."""
+    _send_to_seller(mailbox, former_home, TradeMessageType.IMPORT, 0, company, None)
+
+
+def send_instruction(
+    mailbox: MessageBox, account: TradeAccountRow, message_type: TradeMessageType, **fields: bytes
+) -> None:
+    """As a company's home node, send the seller a `confirm` or `close` message."""
+    body = _start_body(mailbox, message_type, account.customer_id, 0) | fields
+    thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, account.seller)
+    mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(account.seller)], seat=1)
+
+
+def run_hooks(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow | None) -> None:
+    """Call `ACCOUNT_HOOKS`."""
+    for hook in ACCOUNT_HOOKS:
+        hook(mailbox, account, previous)
 
 
 def send_terms(mailbox: MessageBox, account: TradeAccountRow) -> None:
@@ -103,8 +138,8 @@ def send_to_customer(
     private: Mapping[str, Any] | None = None,
 ) -> None:
     """Send one of the seller's messages. Raises InvalidInputError."""
-    body = {**fields, **_start_body(mailbox, message_type, account.customer_id, previous_revision)}
-    thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, account.home)
+    body = {**_start_body(mailbox, message_type, account.customer_id, previous_revision), **fields}
+    thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, get_party_member_id(account.party))
     try:
         mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[account.party], private=private)
     except ProtocolError as error:
@@ -142,7 +177,8 @@ def _send_to_seller(
     context, thread_id = mailbox.context, mailbox.create_thread_id(TRADE_ACCOUNT, seller)
     body = _start_body(mailbox, message_type, company.customer_id if company else context.member_id, previous_revision)
     if company is not None:
-        body["sequence"] = company.sequence
-        body["signature"] = sign_company_message(context.require_membership().origin_id, thread_id, body, company.seed)
+        body |= {"sequence": company.sequence, "transfer_key": derive_public_key(company.transfer_seed)}
+        for name, seed in (("signature", company.seed), ("transfer_signature", company.transfer_seed)):
+            body[name] = sign_company_message(context.require_membership().origin_id, thread_id, body, seed)
     seat = int(company is not None)
     mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(seller)], seat=seat, private=private)

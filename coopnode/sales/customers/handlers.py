@@ -13,7 +13,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, decode_private_part
 from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
-from coopnode.sales.customers import accounts, balances, monthly_invoices
+from coopnode.sales.customers import accounts, balances, monthly_invoices, moves
 from coopnode.sales.customers.notifications import TradeEvent, notify_customer, notify_seller
 from coopnode.sales.payments.status import DAY_MS
 from coopnode.storage.tables.trade_accounts import CreditEntryRow, TradeAccountRow
@@ -42,10 +42,15 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         return
     previous = mailbox.tx.trade_accounts.get(seller, body["customer"])
     account = previous or TradeAccountRow(seller, body["customer"], home, updated_at_ms=mailbox.context.env.now_ms())
-    if body["type"] in CUSTOMER_TYPES:
+    if body["type"] in (TradeMessageType.APPLICATION, TradeMessageType.MOVE):
         _apply_customer_message(mailbox, message, account, previous)
+    elif body["type"] in CUSTOMER_TYPES:
+        if is_seller:
+            _apply_notice(mailbox, message, previous)
     elif not is_seller and previous is None and not accounts.is_local_customer(mailbox, body["customer"]):
         mailbox.tx.messages.delete_thread(thread_id)
+    elif body["type"] == TradeMessageType.HOME:
+        moves.apply_home(mailbox, message, account)
     elif body["type"] == TradeMessageType.TERMS:
         _apply_terms(mailbox, message, account, previous)
     elif body["type"] == TradeMessageType.STATEMENT:
@@ -56,16 +61,24 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         balances.review_account(mailbox, account)
 
 
+def _apply_notice(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow | None) -> None:
+    if message.body["type"] == TradeMessageType.IMPORT:
+        moves.report_import(mailbox, message)
+    elif account is not None:
+        moves.apply_instruction(mailbox, message, account)
+    mailbox.tx.messages.delete_thread(message.thread_id)
+
+
 def _apply_customer_message(
     mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow, previous: TradeAccountRow | None
 ) -> None:
-    tx, body, home = mailbox.tx, message.body, message.member_id
-    sequence, is_seller = body.get("sequence", 0), account.seller == mailbox.context.member_id
-    if sequence < account.sequence or (sequence == account.sequence and home != account.home):
-        tx.messages.delete_thread(message.thread_id)  # from a former home node
-        return
-    has_moved, now_ms = home != account.home, mailbox.context.env.now_ms()
-    account = account._replace(home=home, sequence=sequence)
+    tx, body, now_ms = mailbox.tx, message.body, mailbox.context.env.now_ms()
+    is_seller, needs_terms = account.seller == mailbox.context.member_id, False
+    if is_seller and account.is_company:
+        if (reviewed := moves.review_claim(mailbox, message, account)) is None:
+            tx.messages.delete_thread(message.thread_id)
+            return
+        account = reviewed
     is_application = body["type"] == TradeMessageType.APPLICATION
     if is_application and _is_new_application(account, body["revision"]):
         _supersede(mailbox, account.application_thread)
@@ -84,7 +97,7 @@ def _apply_customer_message(
             notify_customer(mailbox, account, TradeEvent.APPLIED)
     elif is_application and is_seller and account.application_thread != message.thread_id:
         tx.messages.delete_thread(message.thread_id)
-        has_moved = True  # the node does not know the terms, so it is answered like a new one
+        needs_terms = True  # a node that knew them would not apply
     elif not is_application and is_seller and previous is None:
         # The account was erased here. Declining lets the company apply again.
         account = account._replace(
@@ -92,14 +105,11 @@ def _apply_customer_message(
             currency=mailbox.context.config.currency or "XXX",
             application_thread=message.thread_id,  # so that the message is erased with the account
         )
-        has_moved = True
+        needs_terms = True
     tx.trade_accounts.save(account)
-    if is_seller and has_moved and account.status != AccountStatus.PENDING:
+    if is_seller and needs_terms and account.status != AccountStatus.PENDING:
         accounts.send_terms(mailbox, account)
         balances.send_statement(mailbox, account, is_forced=True)
-        if previous is not None and previous.home != home:
-            notify_seller(mailbox, account, TradeEvent.MOVED)
-            _run_hooks(mailbox, account, previous)
 
 
 def _is_new_application(account: TradeAccountRow, revision: int) -> bool:
@@ -138,7 +148,7 @@ def _apply_terms(
         is_same_status = previous is not None and previous.status == account.status
         notify_customer(mailbox, account, TradeEvent.CHANGED if is_same_status else TradeEvent(account.status))
     if has_changed and account.seller == mailbox.context.member_id and mailbox.can_send:
-        _run_hooks(mailbox, account, previous)
+        accounts.run_hooks(mailbox, account, previous)
         balances.review_account(mailbox, account)
 
 
@@ -147,11 +157,6 @@ def _apply_statement(mailbox: MessageBox, message: DirectMessage, account: Trade
         balances.save_statement(mailbox.tx, account, message.body, message.thread_id)
     elif message.thread_id != account.statement_thread:
         _supersede(mailbox, message.thread_id)
-
-
-def _run_hooks(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow | None) -> None:
-    for hook in accounts.ACCOUNT_HOOKS:
-        hook(mailbox, account, previous)
 
 
 def _supersede(mailbox: MessageBox, thread_id: bytes) -> None:

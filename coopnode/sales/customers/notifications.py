@@ -28,6 +28,7 @@ class TradeEvent(StrEnum):
     SUSPENDED = "suspended"
     DECLINED = "declined"
     CHANGED = "changed"
+    MOVE_REQUESTED = "move_requested"
     MOVED = "moved"
     INVOICE_FAILED = "invoice_failed"
 
@@ -58,7 +59,7 @@ def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeE
     if account.customer_id == context.member_id:
         _notify_operator(mailbox, account, CUSTOMER_SCOPE, event)
     company = tx.companies.find(account.customer_id)
-    if company is None or not context.config.smtp_server:
+    if company is None or account.home != context.member_id or not context.config.smtp_server:
         return
     subject = describe_for_customer(event, CatalogReader(tx, context).get_member_name(account.seller))
     for user in tx.companies.list_users(company.account_id):

@@ -19,12 +19,13 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
-from coopnode.sales.customers import accounts, monthly_invoices, views
+from coopnode.sales.customers import accounts, monthly_invoices, moves, views
 from coopnode.sales.customers.accounts import CompanyCredentials
 from coopnode.sales.customers.rpc_schemas import (
     AddPrepaidCredit,
     ApplyToSuppliers,
     CustomerView,
+    DecideCustomerMove,
     GetCustomer,
     InvoiceRunResult,
     IssueMonthlyInvoice,
@@ -125,6 +126,19 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustom
         error = InvalidInputError("There is no price list named '{name}'.", name=truncate_input(list_name))
         raise error.for_field("price_list")
     return account._replace(**changes)
+
+
+def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMove) -> tuple[CustomerView, PostCommit]:
+    """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
+    require_synced(context)
+    account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
+    if (
+        member_names.resolve_member(request.site, _list_members(tx, context), "coopnode coop roster")
+        != account.candidate
+    ):
+        raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
+    moves.decide_move(mailbox, account, is_confirmed=request.is_confirmed)
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
 
 
 def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit) -> tuple[CustomerView, PostCommit]:
@@ -265,6 +279,7 @@ OPERATIONS = (
     query(ListCustomers, list_customers),
     query(GetCustomer, get_customer),
     mutation(SetCustomerTerms, set_terms),
+    mutation(DecideCustomerMove, decide_move),
     mutation(AddPrepaidCredit, add_credit),
     mutation(IssueMonthlyInvoice, issue_invoice),
     query(ListSuppliers, list_suppliers),

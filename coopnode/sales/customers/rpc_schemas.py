@@ -46,7 +46,11 @@ class TradeAccountView(Struct, kw_only=True):
     seller: str
     seller_name: str
     home_name: str
-    """The member whose node hosts the company; empty if the customer is a member."""
+    """The member whose node hosts the company; empty for a member, or a company that has closed its account there."""
+    is_company: bool
+    candidate: str
+    """The hex ID of the member to whose site someone has asked to move the account, or empty."""
+    candidate_name: str
     status: str
     """`pending`, `approved`, `suspended` or `declined`."""
     note: str
@@ -129,6 +133,14 @@ class SetCustomerTerms(RpcRequest[CustomerView], tag="customer.set"):
     vat_id_verified: bool | None = None
     price_list: str | None = None
     note: str = ""
+
+
+class DecideCustomerMove(RpcRequest[CustomerView], tag="customer.move"):
+    """Confirm or refuse the request to move a company's account to the site of the member `site`."""
+
+    customer: str
+    site: str
+    is_confirmed: bool = True
 
 
 class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):

@@ -33,9 +33,9 @@ def save_blocked(tx: Transaction, blocked: dict[str, BlockedBuyer]) -> None:
 
 
 def identify_email(address: str) -> BlockedBuyer:
-    """Return the entry for an email address. Case and a "+" suffix do not make it a different one."""
-    name, _, host = address.strip().casefold().rpartition("@")
-    return BlockedBuyer(_hash(f"{name.partition('+')[0]}@{host}"), "email", f"{name[:2]}…@{host}")
+    """Return the entry for a normalized email address. Case, dots and a "+" suffix do not make it a different one."""
+    name, _, host = address.casefold().rpartition("@")
+    return BlockedBuyer(_hash(f"{name.partition('+')[0].replace('.', '')}@{host}"), "email", f"{name[:2]}…@{host}")
 
 
 def identify_guest(mailbox: MessageBox, order: OrderState) -> list[BlockedBuyer]:

@@ -6,6 +6,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -93,8 +94,8 @@ def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuye
     # A company chooses its own name, which therefore must not stand in for an ID or an address.
     if text in known:
         return known[text]
-    if "@" in text and " " not in text and "…" not in text:
-        return blocklist.identify_email(text)
+    if "…" not in text and (address := normalize_email(text)):
+        return blocklist.identify_email(address)
     matches = [entry for entry in known.values() if entry.name.casefold() == text.casefold()]
     if len(matches) > 1:
         ids = ", ".join(f"{entry.id} ({entry.kind})" for entry in matches[-5:])

@@ -25,6 +25,20 @@ def queue_email(
     emails.queue_email(tx, context, email)
 
 
+def notify_administrators(
+    tx: Transaction,
+    context: NodeContext,
+    account_id: int,
+    subject: Message,
+    text: Message,
+    path: str = "/account/company/settings",
+) -> None:
+    """Email all administrators of a company, as `queue_email` does."""
+    for user in tx.companies.list_users(account_id):
+        if user.user_id is not None and CompanyRole.ADMINISTRATOR in user.roles:
+            queue_email(tx, context, user, subject, text, path)
+
+
 def notify_approvers(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
     """Email the approvers if a seller's event after the first *seen_count* asks for more than a purchase covers."""
     tx, purchase = mailbox.tx, mailbox.tx.companies.get_purchase(checkout_id)

@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.sales.guests import emails
+from coopnode.sales.orders.company_emails import notify_administrators
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.companies import CompanyRole, CompanyUserRow, PurchaseStatus
@@ -27,19 +29,42 @@ def require_other_administrator(tx: Transaction, account_id: int, email: str) ->
 def remove_user(tx: Transaction, context: NodeContext, account_id: int, email: str) -> None:
     """Remove a user or an invitation. The company keeps the user's orders, and they get no more email about them.
 
-    Their pending requests are withdrawn. Raises InvalidInputError for the last administrator.
+    See `end_roles` for what else ends. Raises InvalidInputError for the last administrator.
     """
     require_other_administrator(tx, account_id, email)
     for purchase in tx.companies.list_purchases(account_id):
-        if purchase.requester != email:
-            continue
-        tx.email_subscriptions.set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
-        if purchase.status is PurchaseStatus.PENDING:
-            withdrawn = replace(purchase, status=PurchaseStatus.WITHDRAWN, decided_at_ms=context.env.now_ms())
-            tx.companies.save_purchase(withdrawn)
+        if purchase.requester == email:
+            tx.email_subscriptions.set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
     for user in tx.companies.list_users(account_id):
         if user.email == email:
             release_user(tx, user)
+            end_roles(tx, context, user, user.roles)
+
+
+def end_roles(tx: Transaction, context: NodeContext, user: CompanyUserRow, lost: CompanyRole) -> None:
+    """End what would outlast the roles that a user has just lost: requests, invitations and the PunchOut secret.
+
+    Sessions, order links and standing orders need nothing, since they check the user's roles whenever they are used.
+    """
+    account_id, now_ms = user.account_id, context.env.now_ms()
+    for purchase in tx.companies.list_purchases(account_id, PurchaseStatus.PENDING):
+        if CompanyRole.REQUESTER in lost and purchase.requester == user.email:
+            tx.companies.save_purchase(replace(purchase, status=PurchaseStatus.WITHDRAWN, decided_at_ms=now_ms))
+    if CompanyRole.ADMINISTRATOR not in lost or user.user_id is None:
+        return
+    for invitee in tx.companies.list_users(account_id):
+        if invitee.user_id is None and invitee.invited_by == user.user_id:
+            tx.companies.delete_user(account_id, invitee.email)
+    subject = Message("{email} is no longer an administrator", email=user.email)
+    text = Message("Their open invitations were withdrawn. If they may have an export, replace the company's key:")
+    notify_administrators(tx, context, account_id, subject, text)
+    if user.has_punchout_secret and (connection := tx.punchout.get_connection(account_id)) is not None:
+        tx.punchout.save_connection(replace(connection, secret=b"", outbound_url=""))
+        tx.punchout.delete_sessions(now_ms, account_id=account_id)
+        text = Message(
+            "A former administrator knew the shared secret. Enter a new one, and your URL for confirmations:"
+        )
+        notify_administrators(tx, context, account_id, Message("PunchOut is paused"), text, "/account/company/punchout")
 
 
 def release_user(tx: Transaction, user: CompanyUserRow) -> None:

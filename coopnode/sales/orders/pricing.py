@@ -17,6 +17,7 @@ def price_request(
 ) -> QuoteDraft:
     """Return the quote for an order's request under the seller's current terms."""
     assert order.request is not None, "an order always starts with a request"
+    terms.buyer_site = get_party_member_id(order.buyer)
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(mailbox, terms, order))
     if (offer := offers.find_offer(mailbox.tx, order)) is not None:
         draft = offers.apply_offer(terms, order, offer, draft, get_available)

@@ -18,13 +18,14 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.price_lists import PriceListRow
 
 
-def list_customer_lists(tx: Transaction, own_id: bytes, customer_id: bytes) -> list[PriceListRow]:
+def list_customer_lists(tx: Transaction, own_id: bytes, customer_id: bytes, site: bytes = b"") -> list[PriceListRow]:
     """Return the price lists of all sellers that apply to a customer. *own_id* is this node's member.
 
-    A company needs an approved trade account, and a member needs one only for the list of its group.
+    A company needs an approved trade account whose home is the member *site*, by default this node's. A member needs
+    an account only for the list of its group.
     """
     lists, account = tx.price_lists.list_by_customer(customer_id), tx.trade_accounts.get(own_id, customer_id)
-    if account is None or account.status != AccountStatus.APPROVED:
+    if account is None or account.status != AccountStatus.APPROVED or account.home not in (customer_id, site or own_id):
         return [row for row in lists if row.seller != own_id or len(customer_id) == MEMBER_ID_BYTES]
     group = tx.price_lists.get(own_id, account.price_list)
     return lists if group is None or group in lists else [*lists, group]
@@ -38,6 +39,7 @@ def load_audience(tx: Transaction, own_id: bytes, price_list: PriceListRow) -> d
         account.customer_id: account.home
         for account in tx.trade_accounts.list_by_seller(own_id)
         if account.status == AccountStatus.APPROVED
+        and account.home
         and (account.price_list == price_list.name or account.customer_id in named)
     }
 

@@ -45,7 +45,10 @@ class CompanyRow:
     """Its Ed25519 public key, by which sellers know it."""
     encrypted_seed: bytes
     home_sequence: int
-    """Higher after each move to another node."""
+    """Higher after each move to another node, and with each new transfer key."""
+    transfer_key: bytes = b""
+    """The replaceable Ed25519 public key without which an export cannot claim the company's trade accounts."""
+    encrypted_transfer_seed: bytes = b""
     name: str = ""
     street: str = ""
     postcode: str = ""
@@ -76,6 +79,10 @@ class CompanyUserRow:
     """None until the invitation is accepted."""
     personal_account_id: int | None = None
     """The user's own buyer account, which colleagues never see and which the user returns to on leaving."""
+    invited_by: int | None = None
+    """The user who last set the roles. An invitation ends with that user's rights."""
+    has_punchout_secret: int = 0
+    """1 if the user may know the current PunchOut secret."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ class TradeAccountRow(NamedTuple):
     customer_id: bytes
     """A company's public key, or the ID of a member that buys for itself."""
     home: bytes
-    """The member whose node acts for the customer."""
+    """The member whose node acts for the customer; empty once the company has closed its account there."""
     name: str = ""
     status: str = "pending"
     """`pending`, `approved`, `suspended` or `declined`."""
@@ -50,6 +50,11 @@ class TradeAccountRow(NamedTuple):
     statement_thread: bytes = b""
     updated_at_ms: int = 0
     """When the latest application or decision arrived."""
+    candidate: bytes = b""
+    """The member whose node has asked to become the home, until that is confirmed or refused."""
+    transfer_key: bytes = b""
+    """The public key with which a candidate must have signed."""
+    home_revision: int = 0
 
     @property
     def is_company(self) -> bool:
@@ -58,8 +63,8 @@ class TradeAccountRow(NamedTuple):
 
     @property
     def party(self) -> bytes:
-        """The party ID that receives the customer's messages."""
-        return self.home + bytes([self.is_company])
+        """The party ID that receives the customer's messages. Without a home node, the seller keeps them."""
+        return (self.home or self.seller) + bytes([self.is_company])
 
 
 class TradeOrderRow(NamedTuple):

@@ -17,6 +17,7 @@ from coopnode.sales.customers.rpc_schemas import (
     AddPrepaidCredit,
     ApplyToSuppliers,
     CustomerView,
+    DecideCustomerMove,
     GetCustomer,
     IssueMonthlyInvoice,
     ListCustomers,
@@ -71,6 +72,15 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await node.execute(_parse_terms(request.match_info["customer"], form))
         return await respond(request, form, errors, "terms_saved")
 
+    async def decide_move(request: web.Request, form: Form) -> web.StreamResponse:
+        """Confirm the customer's move to `site`, or with `refuse` refuse it."""
+        errors = FormErrors()
+        with errors.catch():
+            await node.execute(
+                DecideCustomerMove(request.match_info["customer"], form.get("site", ""), "refuse" not in form)
+            )
+        return await respond(request, {}, errors, "saved")
+
     async def add_credit(request: web.Request, form: Form) -> web.StreamResponse:
         """Record a top-up or repayment of prepaid credit."""
         errors = FormErrors()
@@ -102,6 +112,7 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(PATH, list_customers, Permission.INVOICES_READ)
     yield admin.page_route(customer_path, show_customer, Permission.INVOICES_READ)
     yield admin.form_route(customer_path, save_terms, Permission.PAYMENTS_WRITE)
+    yield admin.form_route(f"{customer_path}/move", decide_move, Permission.PAYMENTS_WRITE)
     yield admin.form_route(f"{customer_path}/credit", add_credit, Permission.PAYMENTS_WRITE)
     yield admin.form_route(f"{customer_path}/invoice", issue_invoice, Permission.INVOICES_WRITE)
 

@@ -24,11 +24,18 @@ from tests.conformance.reference.messaging import parse_message
 from tests.conformance.reference.orders import AMOUNT, MINOR, MS, SHORT_TEXT, check_currency
 
 COMMON = {
-    "type": one_of("application", "move", "terms", "statement", "credit"),
+    "type": one_of("application", "move", "import", "confirm", "close", "home", "terms", "statement", "credit"),
     "customer": binary(1, 32),
     "revision": MS,
 }
+PROOF = {
+    "sequence": integer(0, 2**52),
+    "signature": binary(64),
+    "transfer_key": binary(32),
+    "transfer_signature": binary(64),
+}
 REQUIRED: dict[str, dict[str, Validator]] = {
+    "home": {"sequence": MS},
     "terms": {
         "application": MS,
         "status": one_of("approved", "suspended", "declined"),
@@ -44,6 +51,7 @@ REQUIRED: dict[str, dict[str, Validator]] = {
     "credit": {"amount_minor": AMOUNT, "currency": check_currency},
 }
 OPTIONAL: dict[str, dict[str, Validator]] = {
+    "home": {"home": binary(20), "candidate": binary(20), "transfer_key": binary(32)},
     "terms": {
         "exemption_reason": text_field(1, 500),
         "monthly_invoice": boolean,
@@ -63,15 +71,19 @@ def op_trade_message(inputs: VectorInput) -> VectorOutput:
     seller, customer = parties if kind in REQUIRED else reversed(parties)
     require(seller[20] == 0, "not_a_party")
     if customer[20] == 0:
-        require(body["customer"] == customer[:20] and kind != "move", "not_a_party")
+        require(
+            body["customer"] == customer[:20] and kind in ("application", "terms", "statement", "credit"), "not_a_party"
+        )
     else:
         require(len(body["customer"]) == 32, "not_a_party")
-    if kind not in REQUIRED and customer[20]:
-        check_fields(body, COMMON | {"sequence": MS, "signature": binary(64)})
-        claim = encode_canonical([message["thread"], kind, body["sequence"], body["revision"]])
-        check_signature(
-            body["customer"], body["signature"], signing_input("trade_account", unhex(inputs["coop"]), claim)
-        )
+    if kind in ("application", "move", "import") and customer[20]:
+        check_fields(body, COMMON | PROOF)
+        claim = encode_canonical([message["thread"], kind, body["sequence"], body["revision"], body["transfer_key"]])
+        signed = signing_input("trade_account", unhex(inputs["coop"]), claim)
+        check_signature(body["customer"], body["signature"], signed)
+        check_signature(body["transfer_key"], body["transfer_signature"], signed)
+    elif kind == "confirm":
+        check_fields(body, COMMON | {"candidate": binary(20)})
     else:
         check_fields(body, COMMON | REQUIRED.get(kind, {}), OPTIONAL.get(kind, {}))
     return {"type": kind, "seller": seller[:20].hex(), "home": customer[:20].hex()}

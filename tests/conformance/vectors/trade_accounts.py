@@ -10,6 +10,7 @@ from tests.conformance.vectors.builders import COOP, NOW_MS, Vector, make_bytes,
 from tests.conformance.vectors.messaging import ANNA, BERT, CLEO, GUEST, make_message, omit_field
 
 SEED, THREAD = make_bytes("company key", 32), make_bytes("trade thread", 16)
+TRANSFER_SEED = make_bytes("transfer key", 32)
 TERMS = {
     "application": NOW_MS,
     "status": "approved",
@@ -26,7 +27,9 @@ def build_trade_account_vectors() -> list[Vector]:
 
     def sign(message_type: str, coop: bytes = COOP) -> dict[str, Any]:
         body = {"type": message_type, "customer": keys.derive_public_key(SEED), "revision": NOW_MS, "sequence": 2}
-        return body | {"signature": sign_company_message(coop, THREAD, body, SEED)}
+        body["transfer_key"] = keys.derive_public_key(TRANSFER_SEED)
+        seeds = {"signature": SEED, "transfer_signature": TRANSFER_SEED}
+        return body | {name: sign_company_message(coop, THREAD, body, seed) for name, seed in seeds.items()}
 
     def to_bert(message_type: str, **fields: Any) -> dict[str, Any]:
         return {"type": message_type, "customer": BERT[:20], "revision": NOW_MS, **fields}
@@ -34,6 +37,9 @@ def build_trade_account_vectors() -> list[Vector]:
     own, move = {"type": "application", "customer": ANNA[:20], "revision": NOW_MS}, sign("move")
     terms = to_bert("terms", **TERMS)
     statement = to_bert("statement", balance_minor=950, prepaid_minor=0, invoices=[["2027-00001", NOW_MS, 950]])
+    close = {"type": "close", "customer": move["customer"], "revision": NOW_MS}
+    confirm = close | {"type": "confirm", "candidate": CLEO[:20]}
+    home = to_bert("home", sequence=2, home=BERT[:20], candidate=CLEO[:20], transfer_key=move["transfer_key"])
     return [
         make("application of a member", "needs no further signature", "ok", own),
         make(
@@ -42,7 +48,7 @@ def build_trade_account_vectors() -> list[Vector]:
         make("application to a guest", "the seller has seat 0", "not_a_party", own, to=[BERT[:20] + b"\x01"]),
         make("application to two", "one recipient", "not_a_party", own, to=sorted([BERT, CLEO]), read=[0, 0]),
         make("application as a reply", "it must start its thread", "not_a_party", own, number=1),
-        make("unknown type", "not one of the five", "out_of_range", own | {"type": "gift"}),
+        make("unknown type", "not one of the nine", "out_of_range", own | {"type": "gift"}),
         make("application of a company", "signed with its key", "ok", sign("application"), author=GUEST),
         make("move", "signed with the company's key", "ok", move, author=GUEST),
         make("move of a member", "only companies move", "not_a_party", own | {"type": "move"}),
@@ -60,6 +66,22 @@ def build_trade_account_vectors() -> list[Vector]:
         make(
             "application as a move", "the type is signed", "bad_signature", move | {"type": "application"}, author=GUEST
         ),
+        make(
+            "move without the transfer key",
+            "both keys sign",
+            "bad_signature",
+            move | {"transfer_signature": move["signature"]},
+            author=GUEST,
+        ),
+        make("import", "signed like a move", "ok", sign("import"), author=GUEST),
+        make("confirm", "the home node's word", "ok", confirm, author=GUEST),
+        make(
+            "confirm of nobody", "it names the candidate", "wrong_shape", omit_field(confirm, "candidate"), author=GUEST
+        ),
+        make("close", "only the common fields", "ok", close, author=GUEST),
+        make("close of a member", "only for companies", "not_a_party", own | {"type": "close"}),
+        make("home", "with a candidate", "ok", home | {"customer": move["customer"]}, to=[BERT[:20] + b"\x01"]),
+        make("home of a member", "only for companies", "not_a_party", home),
         make("terms", "for a member", "ok", terms | {"monthly_invoice": True, "price_list": "Restaurants"}),
         make(
             "terms for a company", "to seat 1", "ok", terms | {"customer": move["customer"]}, to=[BERT[:20] + b"\x01"]

@@ -58,7 +58,7 @@ def get_statuses(env: OrderEnvironment, *orders: str) -> list[str]:
 
 def create_credentials(number: int) -> accounts.CompanyCredentials:
     seed = bytes([number]) * 32
-    return accounts.CompanyCredentials(bytes(SigningKey(seed).verify_key), seed, 0)
+    return accounts.CompanyCredentials(bytes(SigningKey(seed).verify_key), seed, 0, seed)
 
 
 def run_on_bert(env: OrderEnvironment, send: Callable[[MessageBox], object]) -> None:

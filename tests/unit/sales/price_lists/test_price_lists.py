@@ -17,6 +17,7 @@ from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.customers import accounts
 from coopnode.sales.customers.accounts import CompanyCredentials
+from coopnode.sales.customers.rpc_schemas import DecideCustomerMove
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
 from coopnode.sales.orders.company_keys import load_company_seed
@@ -81,7 +82,7 @@ def count_rows(env: OrderEnvironment, node: str, table: str) -> int:
 def get_credentials(company: CompanyEnvironment, moves: int = 0) -> CompanyCredentials:
     row = company.company
     seed = load_company_seed(company.shop.net["bert"].context, row)
-    return CompanyCredentials(row.customer_id, seed, row.home_sequence + moves)
+    return CompanyCredentials(row.customer_id, seed, row.home_sequence + moves, seed)
 
 
 def test_display_and_quote_follow_tiers_and_dates(env: OrderEnvironment) -> None:
@@ -220,6 +221,8 @@ def test_prices_move_with_the_company(company: CompanyEnvironment) -> None:
         return None, mailbox.post_commit
 
     env.post.execute("cora", announce)
+    assert [show(env, node, customer_id)["price"]["minor"] for node in ("bert", "cora", "anna")] == [190, 250, 250]
+    env.post.execute("anna", rpc(DecideCustomerMove), customer=customer_id.hex(), site="cora")
     assert [show(env, node, customer_id)["price"]["minor"] for node in ("bert", "cora")] == [250, 190]
     company.buy_flour(ADMIN, 1)
     assert [order["total"]["minor"] for order in company.list_sales()] == [250], "the old node is no longer honored"

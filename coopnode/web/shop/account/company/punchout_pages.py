@@ -33,10 +33,12 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         connection = tx.punchout.get_connection(account_id)
         form = {"identity": access.company.customer_id.hex()[:16], "secret": connections.generate_token(node.context)}
         if connection is not None:
-            form = {name: getattr(connection, name) for name in ("identity", "return_urls", "outbound_url")}
+            form = {} if connection.secret else form
+            form |= {name: getattr(connection, name) for name in ("identity", "return_urls", "outbound_url")}
         documents = tx.punchout.list_documents(account_id, MAX_SHOWN_DOCUMENTS)
         return {
             "is_connected": connection is not None,
+            "has_secret": connection is not None and bool(connection.secret),
             "form": form,
             "cxml_url": site + punchout.CXML_PATH,
             "oci_url": site + punchout.OCI_PATH,

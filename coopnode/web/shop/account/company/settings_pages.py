@@ -160,7 +160,13 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 lambda tx: transfer.export_company(tx, node.context, user_id, with_invoices=with_invoices)
             )
             file = await asyncio.to_thread(transfer.encrypt_archive, node.context.env, data, form.get("passphrase", ""))
+        await node.write(transfer.report_export, node.context, user_id)
         return respond_with_file(file, "company.coopnode", "application/octet-stream")
+
+    async def replace_key(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
+        """Revoke all earlier exports."""
+        await node.run_action(lambda tx: transfer.replace_key(tx, node.context, session.user.user_id))
+        return see_other(page.path, done="saved")
 
     async def leave(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Leave the company."""
@@ -175,6 +181,7 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     page = CompanyPage(auth, f"{COMPANY_PATH}/settings", "settings", build)
     yield from (page.route, page.admin_route("", save_details), page.form_route("/leave", leave))
     yield page.form_route("/export", export, fresh=True)
+    yield page.form_route("/key", replace_key)
     yield page.form_route("/close", close, fresh=True)
 
 

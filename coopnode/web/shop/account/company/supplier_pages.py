@@ -30,7 +30,24 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
         rows = tx.trade_accounts.list_by_customer(access.company.customer_id)
         accounts = views.build_account_list(tx, context, rows).accounts
-        return {"accounts": accounts, "sellers": views.list_other_sellers(context, catalog, accounts)}
+        # If this node's member is the seller, the row has terms even though the account belongs to another site.
+        elsewhere = {row.seller.hex() for row in rows if row.home != context.member_id}
+        own = [view for view in accounts if view.seller not in elsewhere]
+        return {
+            "accounts": own,
+            "elsewhere": [
+                (view.seller_name, view.candidate == context.member_id.hex()) for view in accounts if view not in own
+            ],
+            "candidates": {view.candidate: view.candidate_name for view in own if view.candidate},
+            "sellers": views.list_other_sellers(context, catalog, accounts),
+        }
+
+    async def confirm_move(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Let the trade accounts follow to the member `site`."""
+        await auth.node.run_action(
+            lambda tx: suppliers.confirm_move(tx, context, session.user.user_id, form.get("site", ""))
+        )
+        return see_other(SUPPLIERS_PATH, done="saved")
 
     async def apply(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Apply to the selected sellers."""
@@ -40,4 +57,5 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     page = CompanyPage(auth, SUPPLIERS_PATH, "suppliers", build, _ROLES)
     yield page.route
+    yield page.form_route("/move", confirm_move, fresh=True)
     yield page.form_route("", apply)
