@@ -939,6 +939,13 @@ CREATE TABLE delivery_bookings (
 ) STRICT;
 CREATE INDEX delivery_bookings_by_day ON delivery_bookings (method, day);
 
+-- Hashes of the payment details that this seller has emailed, with their recipients.
+CREATE TABLE payment_emails (
+    digest BLOB PRIMARY KEY,
+    thread BLOB NOT NULL
+) STRICT;
+CREATE INDEX payment_emails_by_thread ON payment_emails (thread);
+
 -- Credits, and debits that may concern an order, from the member's bank statements.
 CREATE TABLE bank_transactions (
     id TEXT PRIMARY KEY,

@@ -27,6 +27,7 @@ from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.buyer_browser import enable_email, get_text, take_emails
 from tests.unit.web.harness import RunningNode, wait_until
 
 IBAN = "DE89370400440532013000"
@@ -85,9 +86,11 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
         await route.fulfill(content_type="text/html", body=f"<a href='{stripe.last_session['success_url']}'>Pay</a>")
 
     await page.route("https://checkout.stripe.com/**", serve_checkout)
+    enable_email(hardware)
     await fill_cart(page, mill)
     await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")
+    await page.locator("input[name=email]").fill("gil@example.org")
     await page.get_by_role("group", name="Payment to Bolts and More").get_by_label("Bank transfer").check()
     await page.get_by_role("group", name="Payment to Corner Shop").get_by_label("Card or wallet").check()
     await check_page(page, "payment-checkout")
@@ -104,6 +107,10 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(transfer.get_by_text("DE89 3704 0044 0532 0130 00")).to_be_visible()
     await expect(transfer.get_by_text(re.compile(r"^RF\d\d( \w{4}){3}$"))).to_be_visible()
     await expect(transfer.locator("figure svg")).to_be_visible()
+    await expect(transfer.get_by_text("The shop also emails you")).to_be_visible()
+    await expect(card.get_by_text("This shop sends no email")).to_be_visible()
+    (email,) = [email for email in await take_emails(hardware) if email["To"] == "gil@example.org"]
+    assert "IBAN: DE89 3704 0044 0532 0130 00" in get_text(email)
     await page.get_by_text("Pay all bank transfers with one file").click()
     await check_page(page, "payment-open")
     await page.get_by_label("Account holder").fill("Gil Guest")

@@ -23,7 +23,6 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import bank_details
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
@@ -142,11 +141,8 @@ def _describe_payment(order: OrderView) -> Iterator[str]:
     if payment.url or payment.link_status:
         yield _("You can pay online on your order page.")
     elif payment.account is not None:
-        yield _format_row(_("Pay to"), payment.account.name)
-        yield _format_row("IBAN", bank_details.format_iban(payment.account.iban))
-        yield payment.account.bic and _format_row("BIC", payment.account.bic)
-        if payment.reference:
-            yield _format_row(_("Payment reference"), bank_details.format_payment_reference(payment.reference))
+        yield from payment_views.describe_transfer(payment)
+    yield payment_views.describe_verification(payment, order.customer.email)
 
 
 def _describe_address(address: PostalAddress | None) -> Iterator[str]:

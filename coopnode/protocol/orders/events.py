@@ -349,6 +349,7 @@ EVENT_SCHEMAS: dict[
             "on_statement": validation.boolean,  # members settle through the monthly statement
             "block": validation.integer(0, 2**48),
             "payment_methods": validation.array(PAYMENT_METHOD, 1, MAX_PAYMENT_METHODS),
+            "emails_payment_details": validation.boolean,
             "payment_reference": validation.text(5, 25),  # ISO 11649
             "text": _TEXT,
             "tax_exemption": validation.one_of("AE", "K"),  # UNCL 5305 exemption category for a business buyer

@@ -35,8 +35,8 @@ from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allo
 from coopnode.sales.orders.quotes import (
     SOLD_OUT,
 )
+from coopnode.sales.payments import details_email, stripe_account
 from coopnode.sales.payments import methods as payment_methods
-from coopnode.sales.payments import stripe_account
 from coopnode.sales.shipping import delivery_days, pickup_routes, route_tracking
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
@@ -103,6 +103,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         return
     balances.report_order(mailbox, thread_id)
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
+    details_email.queue_details(mailbox, thread_id, order)
     commissions.report_commission(mailbox, thread_id, order)
 
 

@@ -34,7 +34,7 @@ from coopnode.sales.invoices import bank_details
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.payments import references
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
-from coopnode.sales.payments.status import ON_ACCOUNT, PREPAID_KINDS
+from coopnode.sales.payments.status import ON_ACCOUNT, PREPAID_KINDS, is_through_other_site
 from coopnode.storage import Transaction
 from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
@@ -158,7 +158,10 @@ def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if account is not None and offers and offers[0]["name"] == ON_ACCOUNT:
         offers[0] |= {"on_account": True, "due_days": account.payment_days}
         offers[0] |= {"monthly_invoice": True} if account.monthly_invoice else {}
-    return omit_empty({"payment_methods": offers, "payment_reference": references.derive_payment_reference(thread_id)})
+    promise = {"emails_payment_details": True} if context.config.smtp_server and is_through_other_site(order) else {}
+    return promise | omit_empty(
+        {"payment_methods": offers, "payment_reference": references.derive_payment_reference(thread_id)}
+    )
 
 
 def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -> bool:

@@ -65,6 +65,13 @@ class OrderPaymentSchema(ApiResponse, frozen=True, kw_only=True):
             "`request_payment_link`."
         ),
     ]
+    is_emailed_by_seller: Annotated[
+        bool | None,
+        describe_field(
+            "Whether the seller's own node emails `account` and `url` to a buyer who gave an address. Null unless the "
+            "order was placed on another member's site."
+        ),
+    ]
     transactions: tuple[TransactionSchema, ...]
     other_currencies: Annotated[
         tuple[PriceSchema, ...], describe_field("Money received in other currencies, which does not pay for the order.")

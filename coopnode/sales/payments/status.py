@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal, TypeVar
 
+from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.sales.payments.schemas import PaymentStatusName
@@ -84,6 +85,11 @@ def get_uncredited_minor(order: OrderState, invoice: OrderInvoice) -> int:
     """Return an invoice's total less that of its credit notes."""
     notes = (note for note in order.credit_notes if note.credited_invoice == invoice.number)
     return invoice.total.total_minor - sum(note.total.total_minor for note in notes)
+
+
+def is_through_other_site(order: OrderState) -> bool:
+    """Return whether the buyer sees an order through a node that is neither their own nor the seller's."""
+    return bool(order.buyer[-1]) and get_party_member_id(order.buyer) != get_party_member_id(order.seller)
 
 
 def is_on_account(order: OrderState) -> bool:

@@ -7,6 +7,7 @@ from coopnode.common.i18n import _, ngettext
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.sales.invoices import bank_details
 from coopnode.sales.payments import status
 from coopnode.sales.payments.methods import is_secure_url
 from coopnode.sales.payments.schemas import (
@@ -39,6 +40,9 @@ def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
         account=_build_account(account) if account and amount_minor else None,
         url=url if amount_minor and is_secure_url(url) else "",
         link_status=link_status if amount_minor else "",
+        is_emailed_by_seller=bool((order.quote or {}).get("emails_payment_details"))
+        if status.is_through_other_site(order)
+        else None,
         transactions=list_transactions(order),
         other_currencies=tuple(
             PriceSchema.from_minor(minor, currency) for currency, minor in order.foreign_balances.items()
@@ -99,6 +103,47 @@ def _get_link(order: OrderState, now_ms: int) -> tuple[PaymentLinkStatus, str]:
 
 
 # Labels
+
+
+def describe_transfer(payment: OrderPaymentSchema) -> list[str]:
+    """Return the lines of an email that give the account and the reference."""
+    rows = {}
+    if (account := payment.account) is not None:
+        rows = {_("Pay to"): account.name, "IBAN": bank_details.format_iban(account.iban), "BIC": account.bic}
+    rows[_("Payment reference")] = payment.reference and bank_details.format_payment_reference(payment.reference)
+    return [_("{label}: {value}", label=label, value=value) for label, value in rows.items() if value]
+
+
+def describe_payee_check(payment: OrderPaymentSchema) -> str:
+    """Return how the buyer's bank (Verification of Payee) or the payment provider shows who gets the money."""
+    if payment.account is None:
+        return _("Make sure that the payment page names the shop.")
+    return _(
+        "Make sure that the payee is the shop, also after scanning a QR code. Do not pay if your bank's payee name "
+        "check reports that the name and the IBAN do not match."
+    )
+
+
+def describe_verification(payment: OrderPaymentSchema, buyer_email: str) -> str:
+    """Return how to check payment details that this site shows for another member; "" if there are none."""
+    if payment.is_emailed_by_seller is None or not (payment.account or payment.url):
+        return ""
+    if not payment.is_emailed_by_seller:
+        source = _(
+            "This shop sends no email itself, so you get these payment details only through this site. If in doubt, "
+            "ask the shop directly."
+        )
+    elif not buyer_email:
+        source = _(
+            "You gave no email address, so the shop cannot send you these payment details itself. If in doubt, ask "
+            "the shop directly."
+        )
+    else:
+        source = _(
+            "The shop also emails you these payment details itself. Pay only if they match. If no email arrives, ask "
+            "the shop directly."
+        )
+    return f"{source} {describe_payee_check(payment)}"
 
 
 def get_kind_label(kind: str) -> str:

@@ -252,9 +252,17 @@ class OrderTable:
         return [row[0] for row in self._db.execute(sql, (side, side))]
 
     def erase_customer(self, thread_id: bytes) -> None:
-        """Erase the customer's name from an order."""
+        """Erase the customer's name from an order, and the record of emails to them."""
+        self._db.execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
         for row in self._db.execute("SELECT * FROM orders WHERE thread = ?", (thread_id,)).fetchall():
             self.save(replace(_parse_row(row), customer=""))
+
+    def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
+        """Record that the payment details with this hash are emailed. Returns False if they already were."""
+        if self._db.execute("SELECT 1 FROM payment_emails WHERE digest = ?", (digest,)).fetchone() is not None:
+            return False
+        self._db.execute("INSERT INTO payment_emails VALUES (?, ?)", (digest, thread_id))
+        return True
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, oldest first."""

@@ -276,6 +276,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "payment_method": format_payment_method,
     "payment_reference": bank_details.format_payment_reference,
     "payment_status": payment_views.get_payment_status_label,
+    "payment_verification": payment_views.describe_verification,
     "transfer_qr": render_transfer_qr,
     "unit_symbol": format_unit,
 }

@@ -197,6 +197,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "on_statement": boolean,
             "block": integer(0, 2**48),
             "payment_methods": array_of(1, 16, PAYMENT_METHOD),
+            "emails_payment_details": boolean,
             "payment_reference": text_field(5, 25),
             "text": TEXT,
             "tax_exemption": one_of("AE", "K"),

@@ -355,7 +355,7 @@ def build_order_vectors() -> list[Vector]:
     )
     add_rejected("payment total too high", "10^15 in all", "out_of_range", too_much)
     methods = [{"name": "cash", "kind": "pickup"}, {"name": "transfer", "kind": "transfer", "account": ACCOUNT}]
-    offered = make_quoted(payment_methods=methods, payment_reference="RF18539007547034")
+    offered = make_quoted(payment_methods=methods, payment_reference="RF18539007547034", emails_payment_details=True)
     placement = {"quote": offered.last_id, "shipping_method": 0, "total_minor": TOTAL}
     add_case("payment method", "the second", offered.from_buyer("place_order", **placement, payment_method=1))
     add_rejected("no payment method", "one is required", "out_of_range", offered.from_buyer("place_order", **placement))
