@@ -30,7 +30,7 @@ def benchmark_bank_import(lines: int = 10_000, orders: int = 300) -> Iterator[Be
     """
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base:
         shop = create_environment(Path(base))
-        shop.net.run_operation("anna", rpc(AddListing), sku="salt", listing=SALT, quantity_milli=orders * 1_000)
+        shop.net.run_operation("anna", rpc(AddListing), sku="salt", listing=SALT, quantity_milli=orders * 2_000)
         ids = [bytes.fromhex(shop.buy(("salt", 1))) for _ in range(orders)]
         ids += [number.to_bytes(16) for number in range(lines - orders)]
         entries = [(100, derive_payment_reference(thread_id)) for thread_id in ids]

@@ -887,7 +887,8 @@ CREATE TABLE stock_reservations (
     PRIMARY KEY (thread, sku, location)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX stock_reservations_by_sku ON stock_reservations (sku, location, expires_at_ms);
-CREATE INDEX stock_reservations_unsecured ON stock_reservations (sku) WHERE is_unsecured = 1;
+CREATE INDEX stock_reservations_unsecured
+    ON stock_reservations (sku, expires_at_ms, quantity_milli, is_unsecured) WHERE is_unsecured = 1;
 
 -- Orders that await processing.
 CREATE TABLE deferred_orders (

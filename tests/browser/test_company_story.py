@@ -248,5 +248,22 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     await ada.get_by_role("link", name="Suppliers").click()
     await reload_until(ada, "Move requested", 3)
     await check_page(ada, "company-move-requested")
+    admin = await browser.new_page(viewport=DESKTOP)  # one seller confirms, and the company does for the other
+    await log_in(admin, sellers[0])
+    await admin.goto(f"{sellers[0].url}/admin/customers")
+    await admin.get_by_role("link", name=COMPANY).click()
+    await check_page(admin, "customer-move-requested")
+    await press(admin, "Confirm move")
+    await reload_until(moved, re.compile("Invoices are due in 30 days"))
     await press(ada, "Confirm move")
     await reload_until(moved, re.compile("Invoices are due in 30 days"), 2)
+    await moved.get_by_role("main").get_by_role("link", name="Settings").click()
+    await moved.get_by_text("Revoke earlier exports").click()
+    await press(moved, "Replace the company's key")
+    assert "Your company's key was replaced" in [email["Subject"] for email in await take_emails(sellers[1])]
+
+    await admin.get_by_role("table").get_by_role("link").first.click()
+    await admin.locator("summary", has_text="Block buyer").click()
+    await press(admin, "Block buyer")
+    await expect(admin.get_by_role("button", name=f"Remove {COMPANY}")).to_be_visible()
+    await check_page(admin, "blocked-buyers")

@@ -14,7 +14,7 @@ from tests.e2e.conftest import ShopFactory
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
-INITIAL_STOCK = 20
+INITIAL_STOCK = 40
 
 
 def add_stock(shop: ShopProcess) -> None:

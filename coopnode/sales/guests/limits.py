@@ -77,6 +77,8 @@ def get_share_percent(tx: Transaction, thread_id: bytes) -> int:
 def is_within_limit(mailbox: MessageBox, thread_id: bytes, quantities_milli: Mapping[str, int]) -> bool:
     """Return whether one more quote or unsecured order may hold these quantities, by SKU."""
     tx, percent = mailbox.tx, get_share_percent(mailbox.tx, thread_id)
+    if percent == 100:
+        return True
     terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
 
     def is_over_limit(sku: str, held_milli: int, deducted_milli: int) -> bool:

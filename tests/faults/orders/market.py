@@ -30,6 +30,7 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.guests.rpc_schemas import SetGuestLimits
 from coopnode.sales.orders import buyer_automation as order_buyer
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders.buyer_automation import PriceLimit
@@ -65,6 +66,8 @@ def _create_template(shop_count: int) -> tuple[Path, FakeClock]:
     net.create_coop(*names)
     FakeTransport(net).publish_contacts()
     for name in names:
+        if name != names[1]:  # so that only the stock check prevents overselling
+            net.run_operation(name, rpc(SetGuestLimits), stock_percent=100)
         for sku, quantity in INITIAL_STOCK.items():
             listing = {"title": sku, "price_minor": 100, "currency": "EUR", "tax_bp": 700}
             net.run_operation(name, rpc(AddListing), sku=sku, listing=listing, quantity_milli=quantity * 1_000)

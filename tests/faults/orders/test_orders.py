@@ -59,7 +59,7 @@ def market() -> Iterator[SimulatedMarket]:
 
 
 def compete_for_last_item(market: SimulatedMarket) -> None:
-    for _ in range(2):  # as a member, because the limit for guests would stop the order first
+    for _ in range(2):
         market.buy("bert", "anna", "last", 2, agrees=True, is_guest=False)
     market.settle()
 

@@ -1075,6 +1075,27 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/sales/customers/moves.py",
+        (
+            "if key == account.transfer_key:",
+            "if True:",
+            "unit/accounts/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
+        ),
+        (
+            "if message.member_id != account.home:",
+            "if False:",
+            "unit/accounts/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/orders/seller_automation.py",
+        (
+            "details_email.queue_details(mailbox, thread_id, order)",
+            "pass",
+            "unit/sales/payments/test_details_email.py::test_seller_emails_the_details_once",
+        ),
+    ),
+    *_in_file(
         "coopnode/sales/guests/blocklist.py",
         (
             "if not is_pending or",

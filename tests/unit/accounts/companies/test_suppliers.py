@@ -169,6 +169,30 @@ def test_key_that_is_replaced_during_a_move_counts(env: CompanyEnvironment) -> N
         confirm_as_seller(env, "anna")
 
 
+def test_restored_seller_recovers_the_move_and_the_new_key(env: CompanyEnvironment) -> None:
+    net, post, archive = env.shop.net, env.shop.post, export(env)
+    net.back_up("anna", "before")
+    net.start("anna")
+    net.connect("anna")
+    moved = import_on(env, "cora", archive)
+    confirm_as_seller(env, "cora")
+    moved.act(transfer.replace_key, moved.user_ids[ADMIN])
+    net.publish_listings("anna", {"new": "Published after the backup"})
+    net.connect("anna")
+    net.stop("anna")
+    net.restore("anna", "before")
+    net.start("anna")
+    net.connect("anna")
+    for _ in range(3):
+        post.publish_contacts()
+        post.run_maintenance()
+        post.deliver_all()
+        net.clock.tick(1)
+    import_on(env, "bert", archive)
+    customer = net.run_operation("anna", rpc(GetCustomer), customer=ADDRESS.name)
+    assert (customer["home_name"], customer["candidate"]) == ("cora", "")
+
+
 def test_blocked_company_cannot_order_on_its_terms(env: CompanyEnvironment) -> None:
     env.shop.post.execute("anna", rpc(BlockBuyer), buyer=ADDRESS.name)
     assert buy(env, 1)["status"] == "rejected"
