@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
-
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, mutation, query
+from coopnode.core.rpc import mutation, query
+from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.rpc_schemas import ChangedJobs, DiscardJobs, FailedJobList, FailedJobView, ListFailedJobs, RetryJobs
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
@@ -19,33 +17,28 @@ from coopnode.storage.tables.orders import GUEST_SIDE
 
 MAX_LISTED_PER_KIND = 50
 """So that a flood of one kind hides no other."""
-_GetKind = Callable[[str], JobKind]
 
 
-def list_jobs(get_kind: _GetKind, tx: Transaction, context: NodeContext, _: ListFailedJobs) -> FailedJobList:
+def list_jobs(tx: Transaction, context: NodeContext, _: ListFailedJobs) -> FailedJobList:
     """Return the jobs whose last attempt failed."""
     catalog, counts = CatalogReader(tx, context), tx.jobs.count_failing(1)
     jobs = [job for kind in counts for job in tx.jobs.list_failing(MAX_LISTED_PER_KIND, kind=kind)]
-    return FailedJobList([_build_view(tx, catalog, get_kind(job.kind), job) for job in jobs], counts)
+    return FailedJobList([_build_view(tx, catalog, get_job_kind(job.kind), job) for job in jobs], counts)
 
 
-def retry_jobs(
-    get_kind: _GetKind, tx: Transaction, _: NodeContext, request: RetryJobs
-) -> tuple[ChangedJobs, PostCommit]:
+def retry_jobs(tx: Transaction, _: NodeContext, request: RetryJobs) -> tuple[ChangedJobs, PostCommit]:
     """Queue failed jobs again. Raises NotFoundError, or NodeError if their kind cannot be retried."""
     jobs = _require_jobs(tx, request.job)
-    if get_kind(jobs[0].kind).run is None:
+    if get_job_kind(jobs[0].kind).run is None:
         raise NodeError("This job cannot be retried. You can only discard it.")
     return ChangedJobs(sum(tx.jobs.restart(job_id=job.job_id) for job in jobs)), PostCommit()
 
 
-def discard_jobs(
-    get_kind: _GetKind, tx: Transaction, context: NodeContext, request: DiscardJobs
-) -> tuple[ChangedJobs, PostCommit]:
+def discard_jobs(tx: Transaction, context: NodeContext, request: DiscardJobs) -> tuple[ChangedJobs, PostCommit]:
     """Delete failed jobs. Raises NotFoundError, or NodeError if their kind refuses."""
     jobs = _require_jobs(tx, request.job)
     for job in jobs:
-        if discard := get_kind(job.kind).discard:
+        if discard := get_job_kind(job.kind).discard:
             discard(tx, context, job)
         tx.jobs.delete(job_id=job.job_id)
     return ChangedJobs(len(jobs)), PostCommit()
@@ -80,10 +73,4 @@ def _build_view(tx: Transaction, catalog: CatalogReader, kind: JobKind, job: Job
     )
 
 
-def bind_operations(get_kind: _GetKind) -> tuple[RpcOperation, ...]:
-    """Return the operations. The registry passes its lookup, because it imports this module."""
-    return (
-        query(ListFailedJobs, partial(list_jobs, get_kind)),
-        mutation(RetryJobs, partial(retry_jobs, get_kind)),
-        mutation(DiscardJobs, partial(discard_jobs, get_kind)),
-    )
+OPERATIONS = (query(ListFailedJobs, list_jobs), mutation(RetryJobs, retry_jobs), mutation(DiscardJobs, discard_jobs))

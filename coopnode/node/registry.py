@@ -1,14 +1,11 @@
-"""The list of features: every RPC operation, message handler and kind of job of a node."""
+"""The list of features: every RPC operation and message handler of a node."""
 
 from __future__ import annotations
 
 from functools import lru_cache
-from types import ModuleType
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
-from coopnode.core.jobs import JobKind
 from coopnode.core.rpc import RpcOperation
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
 
@@ -18,7 +15,6 @@ with lazy_imports():
     from coopnode.accounts.companies import operations as company_operations
     from coopnode.accounts.companies import rfqs as company_rfqs
     from coopnode.accounts.standing_orders import operations as standing_order_operations
-    from coopnode.accounts.standing_orders import scheduler as standing_order_scheduler
     from coopnode.catalog.categories import operations as category_operations
     from coopnode.catalog.places import gazetteer
     from coopnode.goal_rooms import calendar as room_calendar
@@ -35,17 +31,15 @@ with lazy_imports():
     from coopnode.governance.procedure import operations as procedure_operations
     from coopnode.integrations import tokens, webhooks
     from coopnode.integrations.punchout import notices as punchout_notices
-    from coopnode.inventory import bulk_actions, product_states, reorder, stock
+    from coopnode.inventory import bulk_actions, reorder, stock
     from coopnode.inventory import operations as inventory_operations
     from coopnode.inventory.exporters import operations as export_operations
     from coopnode.inventory.feeds import operations as feed_operations
-    from coopnode.inventory.feeds import sales_writeback
     from coopnode.inventory.importers import operations as import_operations
     from coopnode.moderation import decisions as moderation_decisions
     from coopnode.moderation import reports as listing_reports
-    from coopnode.node import http_jobs, job_operations
+    from coopnode.node import job_operations
     from coopnode.node import operations as node_operations
-    from coopnode.node.notifications import delivery as notifications
     from coopnode.node.succession import operations as succession_operations
     from coopnode.sales.amendments import operations as amendment_operations
     from coopnode.sales.bank import operations as bank_operations
@@ -61,7 +55,6 @@ with lazy_imports():
     from coopnode.sales.orders import handlers as order_handlers
     from coopnode.sales.orders import operations as order_operations
     from coopnode.sales.payments import operations as payment_operations
-    from coopnode.sales.payments import stripe_reconciler
     from coopnode.sales.price_lists import delivery as price_lists
     from coopnode.sales.price_lists import operations as price_list_operations
     from coopnode.sales.rfqs import operations as quote_operations
@@ -127,41 +120,18 @@ _OPERATION_MODULES = {
 }
 """The modules that have `OPERATIONS`, by the part of the operations' names before the first dot."""
 
-_JOB_MODULES: dict[str, ModuleType] = {
-    "price_change": product_states,
-    "standing_order": standing_order_scheduler,
-    **dict.fromkeys(("alert", "email", "notification_email", "notification_webhook", "sign_in_email"), notifications),
-    "punchout": http_jobs,
-    "stock_writeback": sales_writeback,
-    "stripe": stripe_reconciler,
-    "webhook": http_jobs,
-}
-"""The modules that have `JOB_KINDS`, by the name of the kind."""
-
-
-def get_job_kind(name: str) -> JobKind:
-    """Return a kind of job, importing only its module. The jobs of an unknown kind can only be discarded."""
-    kinds: tuple[JobKind, ...] = _JOB_MODULES[name].JOB_KINDS if name in _JOB_MODULES else ()
-    return next((kind for kind in kinds if kind.name == name), JobKind(name, Message(name)))
-
-
-def _list_operations(module: ModuleType) -> tuple[RpcOperation, ...]:
-    return job_operations.bind_operations(get_job_kind) if module is job_operations else tuple(module.OPERATIONS)
-
 
 @lru_cache(maxsize=1024)
 def find_operation(name: str) -> RpcOperation | None:
     """Return the single-transaction operation called `name`, if any. Imports only the modules that may define it."""
     modules = _OPERATION_MODULES.get(name.partition(".")[0], ())
-    return next(
-        (operation for module in modules for operation in _list_operations(module) if operation.name == name), None
-    )
+    return next((operation for module in modules for operation in module.OPERATIONS if operation.name == name), None)
 
 
 def load_operations() -> dict[str, RpcOperation]:
     """Import all features and return their single-transaction operations by name."""
     modules = (module for group in _OPERATION_MODULES.values() for module in group)
-    return {operation.name: operation for module in modules for operation in _list_operations(module)}
+    return {operation.name: operation for module in modules for operation in module.OPERATIONS}
 
 
 def get_operation(name: str) -> RpcOperation:

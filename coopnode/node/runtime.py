@@ -35,6 +35,7 @@ from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
+from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.scheduled_backups import BackupScheduler
@@ -114,7 +115,7 @@ class NodeRuntime:
         self.remote_catalogs = RemoteCatalogs(context, self.forwarder)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
         self.geocoder = Geocoder(context.env)
-        self.jobs = JobRunner(self, registry.get_job_kind)
+        self.jobs = JobRunner(self, get_job_kind)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
         self.domains = StorefrontDomains(context, self.certificates)
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)

@@ -183,7 +183,9 @@ async def serve(
         supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern)
         background_tasks += (
             asyncio.create_task(
-                node.settings.rerun_on_change(lambda: run_notification_scheduler(node)), name="notifications"
+                node.settings.rerun_on_change(
+                    partial(context.tasks.start, "notifications", partial(run_notification_scheduler, node))
+                )
             ),
             context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
             context.tasks.start("access history", partial(track_access, node)),

@@ -92,9 +92,13 @@ def _get_site_url(host: JobHost) -> str:
 
 JOB_KINDS = (
     ALERT_JOB,
-    JobKind(DeliveryChannel.WEBHOOK, Message("Notification"), _send_webhook, RETRY_DELAYS_S),
+    JobKind(DeliveryChannel.WEBHOOK, Message("Notification by webhook"), _send_webhook, RETRY_DELAYS_S),
     *(
-        JobKind(name, Message("Email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS)
-        for name in (EMAIL_JOB, SIGN_IN_EMAIL_JOB, DeliveryChannel.EMAIL)
+        JobKind(name, title, _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS)
+        for name, title in (
+            (EMAIL_JOB, Message("Email")),
+            (SIGN_IN_EMAIL_JOB, Message("Sign-in email")),
+            (DeliveryChannel.EMAIL, Message("Notification by email")),
+        )
     ),
 )

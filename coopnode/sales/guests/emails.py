@@ -36,7 +36,8 @@ def queue_email(
     If it is unsent, it is erased with its address, or with the messages of the order *thread_id*.
     """
     if context.config.smtp_server:
-        key, payload = key or context.env.random_bytes(16).hex(), msgspec.json.encode(email)
+        key = key or f"{email.purpose or 'account'} {context.env.random_bytes(8).hex()}"
+        payload = msgspec.json.encode(email)
         tx.jobs.add(JobRow(EMAIL_JOB, key, context.env.now_ms(), payload, email.purpose or "", subject_id=thread_id))
 
 

@@ -1209,6 +1209,23 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/common/email_addresses.py",
+        (' or "=?" in text', "", "unit/web/test_jobs.py::test_bad_email_delays_no_other"),
+    ),
+    *_in_file(
+        "coopnode/sales/guests/email_quotas.py",
+        (
+            "total >= scale * quota.per_site",
+            "False",
+            "unit/web/test_jobs.py::test_invitations_are_limited_and_stop_no_order_confirmation",
+        ),
+        (
+            " or by_sender >= quota.per_recipient_and_sender",
+            "",
+            "unit/web/test_jobs.py::test_orders_in_a_buyers_name_lose_no_confirmation",
+        ),
+    ),
+    *_in_file(
         "coopnode/accounts/buyers/sign_in.py",
         (
             "    tx.buyer_users.revoke_links(link.email)",
@@ -1242,7 +1259,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/sales/cart/checkout.py",
         (
-            'customer["email"].lower() == verified_email',
+            "email.lower() == verified_email",
             "bool(verified_email)",
             "unit/web/shop/test_account.py::test_only_the_accounts_own_address_needs_no_confirmation",
         ),

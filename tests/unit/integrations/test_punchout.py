@@ -17,8 +17,8 @@ from coopnode.integrations.punchout import carts, connections, cxml_reader, noti
 from coopnode.integrations.punchout.connections import ConnectionSettings
 from coopnode.integrations.punchout.models import PunchOutError
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.job_runner import record_result
-from coopnode.node.registry import get_job_kind
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage.tables.punchout import PunchOutConnectionRow
 from tests.support import cxml

@@ -13,7 +13,7 @@ import pytest
 
 from coopnode.common.i18n import Message
 from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, JobKind, set_aside
-from coopnode.node import job_runner, registry
+from coopnode.node import job_kinds, job_runner
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.sales.guests.email_quotas import EmailPurpose
@@ -60,7 +60,7 @@ async def list_recipients(shop: RunningNode, smtp: FakeSmtpServer) -> list[str]:
 
 def test_every_registered_kind_is_declared() -> None:
     assert [
-        name for name, module in registry._JOB_MODULES.items() if registry.get_job_kind(name) not in module.JOB_KINDS
+        name for name, module in job_kinds._JOB_MODULES.items() if job_kinds.get_job_kind(name) not in module.JOB_KINDS
     ] == []
 
 

@@ -27,7 +27,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node import periodic_tasks
-from coopnode.node.registry import get_job_kind
+from coopnode.node.job_kinds import get_job_kind
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage.tables.companies import PurchaseStatus

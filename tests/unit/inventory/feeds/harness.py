@@ -22,8 +22,8 @@ from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.feeds.scheduler import FeedScheduler
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
+from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.job_runner import JobRunner
-from coopnode.node.registry import get_job_kind
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC

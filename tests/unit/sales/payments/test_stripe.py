@@ -10,11 +10,12 @@ from typing import Any, TypeVar, cast
 
 import pytest
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.job_runner import JobRunner
-from coopnode.node.registry import get_job_kind
+from coopnode.node.rpc_schemas import DiscardJobs
 from coopnode.sales.payments import recording, stripe_account, stripe_gateway
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
@@ -298,3 +299,16 @@ def test_amounts_follow_stripes_currency_rules() -> None:
 def test_node_does_not_import_stripe_until_it_is_used() -> None:
     code = "import sys, coopnode.web.app; sys.exit('stripe' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+async def test_refund_outlasts_any_outage_and_cannot_be_discarded(card: CardShop) -> None:
+    await card.pay()
+    card.stripe.is_down = True
+    card.refund(amount_minor=100)
+    for _ in range(15):
+        await card.poll()
+    with pytest.raises(NodeError, match="in progress"):
+        card.shop.net.run_operation("anna", rpc(DiscardJobs), job="stripe")
+    card.stripe.is_down = False
+    await card.poll()
+    assert [refund["amount"] for refund in card.stripe.refunds] == [100]

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.node.notifications import scheduler
+from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.members import InMemoryCoop
 from tests.support.voting import cast_ballots, open_poll
@@ -90,3 +91,19 @@ async def test_unreachable_webhook_does_not_block_the_node(four_members: InMemor
     async with running_reminders(four_members, "http://127.0.0.1:1/hook") as node:
         await let_scheduler_run(node)
         assert (await node.json("/api/v1/proposals"))["total"] == 1
+
+
+async def test_reminder_that_cannot_be_built_is_reported_and_delays_no_other(
+    four_members: InMemoryCoop, inbox: WebhookInbox, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bad, good = (open_poll(four_members, title=f"Fee {hours}", window_ms=hours * 3_600_000) for hours in (1, 2))
+    build, broken = scheduler._build_alert, {bad}
+    monkeypatch.setattr(scheduler, "_build_alert", lambda *args: 1 / 0 if args[-1] in broken else build(*args))
+    async with running_reminders(four_members, inbox.url) as node:
+        await let_scheduler_run(node)
+        (job,) = (await node.node.execute(ListFailedJobs())).jobs
+        assert bad in job.key
+        broken.clear()
+        await let_scheduler_run(node)
+        assert (await node.node.execute(ListFailedJobs())).jobs == []
+    assert [body["proposal"] for body in inbox.notifications] == [good, bad]
