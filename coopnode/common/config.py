@@ -11,12 +11,12 @@ import tomllib
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from difflib import get_close_matches
-from ipaddress import IPv4Network, IPv6Network, ip_network
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from coopnode.common.data_dir import serialize_writes, write_durably
+from coopnode.common.data_dir import DataDirectory, serialize_writes, write_durably
 from coopnode.common.errors import NodeError
 from coopnode.common.https_config import HTTPS_AUTO, HTTPS_OFF, validate_https
 from coopnode.common.i18n import LANGUAGES, Message
@@ -438,7 +438,7 @@ def _describe_source(path: Path, name: str) -> Message:
 
 def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfig:
     """Merge the settings from the TOML file and from environment variables, and check their types."""
-    values = {**_read_toml(path), **changes}
+    values = {**_read_permitted_settings(path), **changes}
     types = {name: type(setting.default) for name, setting in SETTINGS.items()}
     _check_environment(types)
     for name, expected_type in types.items():
@@ -464,6 +464,29 @@ def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfi
             )
     config = replace(NodeConfig(), **values)
     return replace(config, public_url=config.public_url.strip())
+
+
+def _read_permitted_settings(path: Path) -> dict[str, Any]:
+    """Read a settings file. A tenant's may come from anywhere, so it counts only for what their own forms allow."""
+    values, host_config = _read_toml(path), DataDirectory(path.parent).find_host_config()
+    if host_config is None:
+        return values
+    return _read_toml(host_config) | {name: value for name, value in values.items() if not _needs_host(name, value)}
+
+
+def _needs_host(name: str, value: object) -> bool:
+    """Return whether only the host may give a tenant's setting this value."""
+    if name == "smtp_server":  # for any other name, the address is checked on connecting
+        return is_private_host(str(value)) or is_private_host(str(value).rpartition(":")[0])
+    return name in SETTINGS and SETTINGS[name].editor is not SettingEditor.TENANT
+
+
+def is_private_host(host: str) -> bool:
+    """Return whether `host` is localhost or a private IP address."""
+    try:
+        return ip_address(host).is_private
+    except ValueError:
+        return host == "localhost"
 
 
 def _has_oversized_int(value: Any) -> bool:
@@ -645,8 +668,17 @@ def update_setting(path: Path, name: str, value: Any) -> None:
 
 
 def update_settings(path: Path, values: Mapping[str, SettingValue]) -> None:
-    """Write several settings atomically, keeping the file's comments and layout and ignoring the environment."""
+    """Write several settings atomically, keeping the file's comments and layout and ignoring the environment.
+
+    This grants a tenant any value, so check first who is asking.
+    """
+    host_config = DataDirectory(path.parent).find_host_config()
     with serialize_writes(path.parent):  # the node and a command may write at the same time
+        if host_config is not None:
+            granted = {
+                name: value for name, value in {**_read_toml(host_config), **values}.items() if _needs_host(name, value)
+            }
+            _write_settings(host_config, _FILE_HEADER, granted)
         _write_settings(path, path.read_text("utf-8-sig") if path.exists() else _FILE_HEADER, dict(values))
 
 

@@ -19,6 +19,8 @@ from types import TracebackType
 
 from coopnode.common.errors import NodeError
 
+TENANTS_DIR = "hosted"
+"""The subdirectory of a host's data directory that has a data directory and a `NAME.json` for each tenant."""
 HOME_ENV_VAR = "COOPNODE_HOME"
 PREVIOUS_PREFIX = "before-"
 """Name prefix of data moved aside by a restore. It is never deleted automatically."""
@@ -69,6 +71,16 @@ class DataDirectory:
     def exists(self) -> bool:
         """Return whether the directory contains a node."""
         return self.keys.exists()
+
+    def find_host_config(self) -> Path | None:
+        """Return the file for the settings that a host has made for this tenant, or None if this is not a tenant.
+
+        It may not exist yet. It lies outside this directory, so that no archive or backup can supply it.
+        """
+        for path in (self.path.absolute(), self.path.resolve()):
+            if path.parent.name == TENANTS_DIR and path.with_suffix(".json").exists():
+                return path.with_suffix(".toml")
+        return None
 
     def check_accessible(self) -> None:
         """Raise NodeError if the current account cannot access the directory."""

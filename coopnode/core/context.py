@@ -178,6 +178,11 @@ class NodeContext:
         return self.ingest.membership
 
     @property
+    def is_tenant(self) -> bool:
+        """Whether this node is on another member's machine, whose files and private network it must not use."""
+        return bool(self.config.hosting_url) or self.data_dir.find_host_config() is not None
+
+    @property
     def is_member(self) -> bool:
         """Whether this member is on the roster with this node's key."""
         current_membership = self.ingest.membership

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
+import os
 import re
 import socket
 from collections.abc import Awaitable, Callable, Iterable
@@ -29,6 +30,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from types import SimpleNamespace
 from typing import NoReturn
+from urllib.parse import urlsplit
 
 import aiohttp
 import ifaddr
@@ -40,6 +42,8 @@ IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 HostLookup = Callable[[str], Awaitable[list[str]]]
 """Resolves a host name to its addresses. Raises OSError."""
 
+LOCAL_HOST_VARIABLE = "COOPNODE_ONLY_PRIVATE_PEER"
+"""Set for a tenant's process to its host's local URL, the only non-public address that it may then connect to."""
 MAX_URL_LENGTH = 256
 MAX_RESOLVED_ADDRESSES = 16
 """Maximum number of addresses considered per host name."""
@@ -319,12 +323,23 @@ class PolicyResolver(AbstractResolver):
         """Do nothing; the resolver holds no resources."""
 
 
+def _check_tenant_destination(ip: str, port: int) -> None:
+    """Keep a public host's tenant out of the host's network, even for addresses that its database marks as trusted."""
+    host = urlsplit(os.environ.get(LOCAL_HOST_VARIABLE, ""))
+    if host.netloc and (parse_ip(ip), port) != (
+        parse_ip((host.hostname or "").replace("localhost", "127.0.0.1")),
+        host.port,
+    ):
+        AddressPolicy(frozenset({AddressKind.PUBLIC})).check_ip(ip)
+
+
 def open_client(policy: AddressPolicy, lookup: HostLookup = resolve_host) -> aiohttp.ClientSession:
     """Return an HTTP client that connects only to addresses that *policy* allows. The caller closes it."""
 
     def make_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
         family, kind, proto, _, sockaddr = address_info
         policy.check_ip(str(sockaddr[0]))
+        _check_tenant_destination(str(sockaddr[0]), int(sockaddr[1]))
         return socket.socket(family, kind, proto)
 
     async def reject_redirect(

@@ -180,7 +180,7 @@ async def serve(
         await node.start(url)
         worker_pool.start()
         await control.start(context.data_dir)
-        supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern)
+        supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern, node.local_url)
         background_tasks += (
             asyncio.create_task(
                 node.settings.rerun_on_change(

@@ -248,7 +248,7 @@ def import_tenant(
     tenants, client = _load_tenants(state), _require_running_node(state)
     tenants.check_name_available(seller)
     data_dir = tenants.get_data_dir(seller)
-    archive.import_node(file, prompt_archive_code(code), data_dir)
+    archive.import_node(file, prompt_archive_code(code), data_dir, max_disk_mb or DEFAULT_MAX_DISK_MB)
     try:
         key_passphrase = get_key_passphrase(data_dir)
         member = keystore.load_keys(data_dir.keys, key_passphrase).identity.member_id.hex()

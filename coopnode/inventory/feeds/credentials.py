@@ -6,11 +6,11 @@ cannot be reused for another feed or after the URL changes.
 
 from __future__ import annotations
 
-import ipaddress
 from base64 import b64encode
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
+from coopnode.common.config import is_private_host
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
@@ -69,11 +69,3 @@ def build_auth_headers(text: str) -> dict[str, str]:
 
 def _associated_data(feed: FeedConfig) -> str:
     return f"feed\n{feed.name}\n{feed.kind}\n{feed.source}"
-
-
-def is_private_host(host: str) -> bool:
-    """Return whether `host` is localhost or a private IP address."""
-    try:
-        return ipaddress.ip_address(host).is_private
-    except ValueError:
-        return host == "localhost"

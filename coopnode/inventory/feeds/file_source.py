@@ -18,7 +18,9 @@ ABSENT = "absent"
 
 
 def find_source_file(feed: FeedConfig) -> Path:
-    """Return the feed's file, or the newest file in its directory. Raises NodeError if there is none."""
+    """Return the feed's file, or the newest file in its directory. Raises NodeError if there is none it may read."""
+    if not feed.allow_private:
+        raise NodeError("A hosted shop cannot read files on its host. Remove this feed, and add one with a URL.")
     path = Path(feed.source)
     if feed.kind is FeedKind.FILE:
         return path

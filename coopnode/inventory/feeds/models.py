@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.core.context import NodeContext
 
 CONFIRMED_DOUBTS_PREFIX = "feed_doubts:"
 """With a feed's name, the key in `meta` for the questions about its file that the seller has confirmed."""
@@ -61,7 +62,7 @@ class FeedConfig(msgspec.Struct, frozen=True):
     database: str = ""
     """The database name, if an Odoo server has several."""
     allow_private: bool = True
-    """Whether the URL may reach loopback or private addresses. Can only be set on the node's machine."""
+    """Whether the source may be a local file or a private address. Can only be set on the node's machine."""
 
     def to_json(self) -> str:
         """Serialize the settings."""
@@ -71,6 +72,12 @@ class FeedConfig(msgspec.Struct, frozen=True):
 def parse_feed_config(text: str) -> FeedConfig:
     """Parse the output of `FeedConfig.to_json`."""
     return msgspec.json.decode(text, type=FeedConfig)
+
+
+def load_permitted_config(context: NodeContext, text: str) -> FeedConfig:
+    """Parse a feed's settings for use. A tenant's never `allow_private`, whatever their database says."""
+    config = parse_feed_config(text)
+    return msgspec.structs.replace(config, allow_private=False) if context.is_tenant else config
 
 
 def build_feed_config(

@@ -50,7 +50,7 @@ def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[F
         format_name=request.format_name,
         currency=request.currency,
         database=request.database,
-        allow_private=request.allow_private,
+        allow_private=request.allow_private and not context.is_tenant,
     )
     if url_query and config.kind is not models.FeedKind.URL:
         raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")

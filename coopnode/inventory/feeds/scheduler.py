@@ -110,7 +110,7 @@ class FeedScheduler:
         for row in await self._host.read(lambda tx: tx.feeds.list_all()):
             if row.name in self._runs:
                 continue  # its completion wakes the scheduler
-            config = models.parse_feed_config(row.settings)
+            config = models.load_permitted_config(self._host.context, row.settings)
             wait_s = min(wait_s, config.interval_s)
             now_ms = self._host.context.env.now_ms()
             request = self._requested_runs.get(row.name)
@@ -218,7 +218,7 @@ class FeedScheduler:
     async def _sync(
         self, row: FeedRow, run: FeedRunResult, *, accepted: FeedImpact | None, dry_run: bool
     ) -> tuple[FeedRunResult, FeedRow]:
-        context, config = self._host.context, models.parse_feed_config(row.settings)
+        context, config = self._host.context, models.load_permitted_config(self._host.context, row.settings)
         secrets, currency = (
             credentials.decrypt_secrets(context, config, row.secret),
             config.currency or context.config.currency,

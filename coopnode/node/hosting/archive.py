@@ -30,6 +30,7 @@ IMAGES_DIR = f"images/{OWN_DIRECTORY}"
 _IMAGE_NAME = re.compile(rf"{IMAGES_DIR}/([0-9a-f]{{64}})")
 """The name of an image in an archive, independent of the on-disk layout."""
 _COPY_BUFFER_BYTES = 1024 * 1024
+_DISK_BLOCK_BYTES = 4_096
 
 
 def export_node(data_dir: DataDirectory, file: Path, env: Environment, code: bytes | None = None) -> str:
@@ -77,10 +78,11 @@ def check_not_exists(file: Path) -> None:
         raise InvalidInputError("{file} already exists. Choose another file name.", file=file)
 
 
-def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
+def import_node(file: Path, code: str, data_dir: DataDirectory, max_disk_mb: int = 0) -> None:
     """Restore an archive into an empty data directory. Raises InvalidInputError or NodeError.
 
-    All login sessions are ended, because the previous host has seen their tokens.
+    All login sessions are ended, because the previous host has seen their tokens. `max_disk_mb` limits the
+    unpacked size, unless it is 0.
     """
     if data_dir.exists() or data_dir.database.exists():
         raise NodeError("{path} already contains a node. Choose another directory with --home.", path=data_dir.path)
@@ -91,7 +93,7 @@ def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
     staging.create()
     try:
         with file.open("rb") as raw, closing(archive_encryption.ArchiveDecryptor(raw, code_bytes)) as decryptor:
-            extract_archive(decryptor, staging.path)
+            extract_archive(decryptor, staging.path, max_disk_mb=max_disk_mb)
         database = open_database(staging.database)
         try:
             database.write(lambda tx: tx.sessions.delete_all())
@@ -115,15 +117,23 @@ def create_private_file(path: Path) -> BinaryIO:
 
 
 def extract_archive(
-    decryptor: archive_encryption.ArchiveDecryptor, path: Path, allowed_names: Collection[str] = ARCHIVED_FILES
+    decryptor: archive_encryption.ArchiveDecryptor,
+    path: Path,
+    allowed_names: Collection[str] = ARCHIVED_FILES,
+    max_disk_mb: int = 0,
 ) -> None:
-    """Extract an archive to a directory. Raises NodeError if it is damaged or has unexpected files."""
-    extracted = set()
+    """Extract an archive to a directory. Raises NodeError if it is damaged, too large or has unexpected files."""
+    extracted, size_bytes = set(), 0
     try:
         with tarfile.open(mode="r|gz", fileobj=cast("IO[bytes]", decryptor)) as archive:
             for member in archive:
                 if not member.isreg() or (member.name not in allowed_names and not _IMAGE_NAME.fullmatch(member.name)):
                     raise NodeError("The archive contains an unexpected file: '{name}'.", name=member.name)
+                size_bytes += max(member.size, _DISK_BLOCK_BYTES)
+                if 0 < max_disk_mb * 1_000_000 < size_bytes:
+                    raise NodeError(
+                        "The archive holds more than {limit} MB. Allow more with --max-disk-mb.", limit=max_disk_mb
+                    )
                 content = archive.extractfile(member)
                 assert content is not None
                 image_match = _IMAGE_NAME.fullmatch(member.name)

@@ -26,6 +26,7 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.supervision import TaskSupervisor, idle, waiting
 from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
+from coopnode.p2p.address_policy import LOCAL_HOST_VARIABLE, AddressKind, classify_url
 
 with lazy_imports():
     from coopnode.node.hosting import archive
@@ -59,13 +60,14 @@ class TenantSupervisor:
         self.lock = asyncio.Lock()
         """Held while a tenant is added, started, stopped or removed."""
         self._env, self._tasks = env, tasks or TaskSupervisor()
-        self._url = self._tenant_url_pattern = ""
+        self._url = self._local_url = self._tenant_url_pattern = ""
         self._processes: dict[str, TenantProcess] = {}
         self._stopping = False
 
-    def start(self, url: str, tenant_url_pattern: str = "") -> None:
+    def start(self, url: str, tenant_url_pattern: str = "", local_url: str = "") -> None:
         """Start all enabled tenants. `url` is the host's public URL."""
         self._url, self._tenant_url_pattern = url.rstrip("/"), tenant_url_pattern
+        self._local_url = local_url
         for tenant in self.tenants.list_all():
             if tenant.status is not TenantStatus.ACTIVE:
                 continue
@@ -222,14 +224,14 @@ class TenantSupervisor:
                 stdout=log_file,
                 stderr=log_file,
                 env=build_tenant_environment(
-                    supervised.tenant, self._url, supervised.passphrase, self._tenant_url_pattern
+                    supervised.tenant, self._url, supervised.passphrase, self._tenant_url_pattern, self._local_url
                 ),
                 start_new_session=True,  # Ctrl-C goes to the host, which then stops the tenant
             )
 
 
 def build_tenant_environment(
-    tenant: HostedTenant, host_url: str, passphrase: str | None, tenant_url_pattern: str = ""
+    tenant: HostedTenant, host_url: str, passphrase: str | None, tenant_url_pattern: str = "", local_url: str = ""
 ) -> dict[str, str]:
     """Return a tenant's environment variables: the hosting overrides and none of the host's own settings."""
     variables = {name: value for name, value in os.environ.items() if not name.startswith("COOPNODE_")}
@@ -251,6 +253,8 @@ def build_tenant_environment(
         **({} if passphrase is None else {"PASSPHRASE": passphrase}),
     }
     variables |= {f"COOPNODE_{name}": value for name, value in settings.items()}
+    if classify_url(host_url) is AddressKind.PUBLIC:  # otherwise the co-op itself is on a private network
+        variables[LOCAL_HOST_VARIABLE] = local_url
     variables.pop("NOTIFY_SOCKET", None)  # only the host notifies systemd
     return variables | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
 

@@ -13,11 +13,9 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
 
-from coopnode.common.data_dir import DataDirectory, mkdir_durably, write_durably
+from coopnode.common.data_dir import TENANTS_DIR, DataDirectory, mkdir_durably, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 
-TENANTS_DIR = "hosted"
-"""The subdirectory of the host's data directory that holds all tenants."""
 TENANT_PATH_PREFIX = "/at"
 """The URL prefix of tenants' pages on the host."""
 DEFAULT_MAX_LISTINGS = 10_000
@@ -161,6 +159,8 @@ class TenantRegistry:
         if data_dir.path.exists():
             data_dir.lock().release()
             shutil.rmtree(data_dir.path)
+        if (host_config := data_dir.find_host_config()) is not None:
+            host_config.unlink(missing_ok=True)
         self._settings_path(name).unlink(missing_ok=True)
         self.get_log_path(name).unlink(missing_ok=True)
 

@@ -18,7 +18,7 @@ from email.utils import formataddr, formatdate
 
 from yarl import URL
 
-from coopnode.common.config import NodeConfig
+from coopnode.common.config import NodeConfig, is_private_host
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
@@ -34,7 +34,6 @@ from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
 with lazy_imports():
     import aiosmtplib
 
-    from coopnode.inventory.feeds import credentials
 
 ALERT_JOB = JobKind("alert", Message("Notification"))
 """A reminder or warning that cannot be built. The scheduler keeps trying, so it needs no handler."""
@@ -206,7 +205,7 @@ class SmtpServer:
     @property
     def is_local(self) -> bool:
         """Whether the server is on this machine or the local network."""
-        return credentials.is_private_host(self.host)
+        return is_private_host(self.host)
 
 
 async def _connect_to_public_address(server: SmtpServer) -> socket.socket:

@@ -82,7 +82,7 @@ async def test_peers_connect_through_host(shop: MemberNode) -> None:
 
 
 async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_path: Path) -> None:
-    shop.context.config = replace(shop.context.config, max_listings=0, max_disk_mb=1)
+    shop.context.config = replace(shop.context.config, max_listings=0, max_disk_mb=1, public_url="")
     (shop.context.data_dir.path / "ballast").write_bytes(bytes(1_000_000))
     shop.run_operation(rpc(BeginImport))
     with pytest.raises(NodeError, match="used up its storage space"):
