@@ -140,6 +140,11 @@ def test_sql_is_only_in_storage(modules: list[SourceModule]) -> None:
     assert find_violations(others, "strings", SQL.search) == []
 
 
+def test_forms_are_read_within_limits(modules: list[SourceModule]) -> None:
+    unbounded = {"request.post", "request.multipart", "request.json", "request.text"}
+    assert find_violations(iter(modules), "calls", unbounded.__contains__) == [], "use web.request_bodies"
+
+
 def test_only_the_cli_prints(modules: list[SourceModule]) -> None:
     others = (module for module in modules if not module.is_in("cli"))
     assert find_violations(others, "calls", lambda name: name in ("print", "click.echo", "sys.stdout.write")) == []

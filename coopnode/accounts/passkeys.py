@@ -19,6 +19,8 @@ from coopnode.storage.tables.users import PasskeyRow, PasskeyTable
 CHALLENGE_TTL_MS = 15 * 60_000
 MAX_LABEL_CHARS = 60
 _TIME_BYTES, _NONCE_BYTES = 8, 16
+MAX_RESPONSE_CHARS = 32_000
+"""Bounds the JSON, CBOR and certificates in an authenticator's response."""
 
 
 def create_challenge(context: NodeContext, purpose: str) -> bytes:
@@ -40,7 +42,10 @@ def verify_registration(
     from webauthn.helpers import parse_client_data_json, parse_registration_credential_json
 
     try:
-        credential, hostname = parse_registration_credential_json(response), urlsplit(origin).hostname or ""
+        credential, hostname = (
+            parse_registration_credential_json(response[:MAX_RESPONSE_CHARS]),
+            urlsplit(origin).hostname or "",
+        )
         challenge = parse_client_data_json(credential.response.client_data_json).challenge
         issued_ms = _check_challenge(context, purpose, challenge)
         verified = webauthn.verify_registration_response(
@@ -74,7 +79,7 @@ def verify_assertion(
     from webauthn.helpers import parse_authentication_credential_json, parse_client_data_json
 
     try:
-        credential = parse_authentication_credential_json(response)
+        credential = parse_authentication_credential_json(response[:MAX_RESPONSE_CHARS])
         challenge = parse_client_data_json(credential.response.client_data_json).challenge
         issued_ms = _check_challenge(context, purpose, challenge)
     except Exception:  # as above

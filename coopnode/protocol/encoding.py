@@ -82,6 +82,28 @@ def unpack(data: bytes) -> Value:
         raise ProtocolError(RejectionReason.MALFORMED, f"the data is not valid MessagePack: {error}") from error
 
 
+def check_value_count(data: bytes, max_values: int) -> None:
+    """Raise ProtocolError unless MessagePack data has at most `max_values` values, keys and containers included.
+
+    Builds none of them and lets other threads run, which a decoder written in C does not.
+    """
+    unpacker, read_count, announced_count = msgpack.Unpacker(max_buffer_size=len(data)), 0, 1
+    unpacker.feed(data)
+    try:
+        while read_count < announced_count <= max_values:
+            marker, read_count = data[unpacker.tell()], read_count + 1
+            if marker >> 4 == 0x9 or marker in (0xDC, 0xDD):
+                announced_count += unpacker.read_array_header()
+            elif marker >> 4 == 0x8 or marker in (0xDE, 0xDF):
+                announced_count += 2 * unpacker.read_map_header()
+            else:
+                unpacker.skip()
+    except (IndexError, ValueError, msgpack.OutOfData) as error:
+        raise ProtocolError(RejectionReason.MALFORMED, "the data is not valid MessagePack") from error
+    if announced_count > max_values:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"the data may contain at most {max_values} values")
+
+
 def _make_container_limit_hooks() -> dict[str, Callable[[Value], Value]]:
     """Return msgpack hooks that limit the number of lists and maps."""
     remaining = MAX_CONTAINERS

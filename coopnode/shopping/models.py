@@ -23,6 +23,7 @@ MAX_LIST_ITEMS = 100
 """More than a household buys at once. Matching one item takes a few milliseconds."""
 _MAX_DECOMPRESSED_BYTES = 200_000
 _MAX_PREFERRED_PRODUCTS = 50
+_MAX_LINK_VALUES = 20_000
 SerializedPreferences = dict[str, tuple[list[int], list[int]]]
 
 
@@ -111,7 +112,7 @@ def decode_list_link(text: str) -> ShoppingList:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
         decompressor = zlib.decompressobj()
         payload = parse_json(
-            decompressor.decompress(data, _MAX_DECOMPRESSED_BYTES)
+            decompressor.decompress(data, _MAX_DECOMPRESSED_BYTES), _MAX_LINK_VALUES
         )  # The limit guards against decompression bombs.
         list_text, preferences = payload
         if decompressor.unconsumed_tail or type(list_text) is not str:

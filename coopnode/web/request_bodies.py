@@ -11,7 +11,7 @@ import warnings
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from tempfile import SpooledTemporaryFile
-from typing import Any, cast
+from typing import cast
 from urllib.parse import parse_qs
 
 from aiohttp import BodyPartReader, MultipartReader, StreamReader, web
@@ -25,9 +25,11 @@ MAX_FORM_FIELDS = 10_000
 MAX_PARTS = 32
 """In a stranger's multipart body. A part costs a hundred times as much to parse as a URL-encoded field."""
 MAX_PART_HEADER_LINES, MAX_PART_HEADER_BYTES = 24, 1_024
+MAX_SMALL_CHUNKS, _SMALL_CHUNK_BYTES = 2_000, 256
+"""With `Transfer-Encoding: chunked`, a chunk of one byte costs as much as a large one."""
 FORM_CHARSETS = frozenset({"utf-8", "utf8", "us-ascii", "iso-8859-1", "iso-8859-15", "windows-1252"})
 """Some other codecs, such as Punycode, take quadratic time or produce lone surrogates."""
-_CHUNK_BYTES = 256 * 1024
+_CHUNK_BYTES = 128 * 1024
 _MAX_INLINE_BYTES = 8 * 1024
 """Larger forms are parsed in a thread."""
 
@@ -57,38 +59,55 @@ class PostedForm:
 _FORM_KEY, _UPLOADS_KEY = web.RequestKey("form", PostedForm), web.RequestKey("uploads", ExitStack)
 
 
-class _LineCounter:
-    """A stream that gives the multipart reader only a limited number of short lines."""
+class _BodyStream:
+    """The methods of `StreamReader` that the multipart reader uses, with limits on bytes, HTTP chunks and lines."""
 
-    def __init__(self, stream: StreamReader) -> None:
-        self._stream, self.count = stream, 0
+    def __init__(self, request: web.Request, max_bytes: int) -> None:
+        self._source, self._max_bytes, self._buffer = request.content, max_bytes, bytearray()
+        self._size_bytes = self._chunk_count = self.line_count = 0
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._stream, name)
+    async def read(self, size: int) -> bytes:
+        while len(self._buffer) < size and not self._source.at_eof():
+            data, is_chunk_end = await self._source.readchunk()
+            self._buffer += data
+            self._size_bytes, self._chunk_count = self._size_bytes + len(data), self._chunk_count + is_chunk_end
+            _check_size(self._size_bytes, self._max_bytes)
+            if self._chunk_count > MAX_SMALL_CHUNKS + self._size_bytes // _SMALL_CHUNK_BYTES:
+                raise ValueError("too many HTTP chunks")
+        data = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        return data
 
     async def readline(self, **_options: object) -> bytes:
-        self.count += 1
-        if self.count > MAX_PART_HEADER_LINES:
-            raise ValueError("too many lines before a part")
-        return await self._stream.readline(max_line_length=MAX_PART_HEADER_BYTES)
+        line, end, rest = (await self.read(MAX_PART_HEADER_BYTES)).partition(b"\n")
+        self.unread_data(rest)
+        self.line_count += 1
+        if self.line_count > MAX_PART_HEADER_LINES or len(line) == MAX_PART_HEADER_BYTES:
+            raise ValueError("too many or too long lines before a part")
+        return line + end
+
+    def unread_data(self, data: bytes) -> None:
+        self._buffer[:0] = data
+
+    def at_eof(self) -> bool:
+        return not self._buffer and self._source.at_eof()
 
 
 class MultipartBody:
     """Streams a multipart body (RFC 2046) without nested parts. Raises NodeError if it is malformed or too large."""
 
     def __init__(self, request: web.Request, max_bytes: int, max_parts: int = MAX_PARTS) -> None:
-        self._stream, self._lines = request.content, _LineCounter(request.content)
-        self._max_bytes, self._remaining_parts = max_bytes, max_parts
+        self._stream, self._remaining_parts = _BodyStream(request, max_bytes), max_parts
         self._part: BodyPartReader | None = None
         with _reject_malformed_body():
-            self._reader = MultipartReader(request.headers, cast("StreamReader", self._lines))
+            self._reader = MultipartReader(request.headers, cast("StreamReader", self._stream))
 
     async def next_part(self) -> BodyPartReader | None:
         """Skip to the next part and return it for its name and headers, or None at the end."""
         while await self.read_chunk():
             pass
         await asyncio.sleep(0)  # reading buffered data never yields
-        self._lines.count, self._remaining_parts = 0, self._remaining_parts - 1
+        self._stream.line_count, self._remaining_parts = 0, self._remaining_parts - 1
         with _reject_malformed_body():
             part = await self._reader.next()
             if isinstance(part, MultipartReader) or (part is not None and self._remaining_parts < 0):
@@ -101,9 +120,7 @@ class MultipartBody:
     async def read_chunk(self) -> bytes:
         """Return more of the current part's content, or b"" at its end."""
         with _reject_malformed_body():
-            chunk = b"" if self._part is None else await self._part.read_chunk(_CHUNK_BYTES)
-        _check_size(self._stream.total_bytes, self._max_bytes)
-        return chunk
+            return b"" if self._part is None else await self._part.read_chunk(_CHUNK_BYTES)
 
     async def read_part(self, max_bytes: int) -> bytes:
         """Return the rest of the current part's content."""
@@ -115,13 +132,9 @@ class MultipartBody:
 
 
 async def read_body(request: web.Request, max_bytes: int = MAX_BODY_BYTES) -> bytes:
-    """Return a request's body. Raises NodeError if it is too large or cut off."""
-    body = bytearray()
+    """Return a request's body, once. Raises NodeError if it is too large or cut off."""
     with _reject_malformed_body():
-        async for chunk in request.content.iter_any():
-            body += chunk
-            _check_size(len(body), max_bytes)
-    return bytes(body)
+        return await _BodyStream(request, max_bytes).read(max_bytes + 1)
 
 
 async def read_posted_form(

@@ -52,7 +52,6 @@ def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms:
     if not name or not name.isprintable():
         raise InvalidInputError("Enter a name for the list.")
     shopping_list = shopping_models.decode_list_link(encoded)
-    shopping_list.parse_lines()
     encoded = shopping_models.encode_list_link(shopping_list)
     if max(len(encoded), len(shopping_list.text)) > MAX_LIST_CHARS:
         raise InvalidInputError("This list is too long to save. Shorten it first.")

@@ -14,6 +14,8 @@ from coopnode.common.errors import InvalidInputError
 MAX_FILE_BYTES = 32_000_000
 """Enough for any one country, but not for the whole world or for every full British postcode."""
 _COLUMN_COUNT = 12
+_STREAMABLE_COMPRESSION = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
+"""zipfile unpacks bzip2 and LZMA without regard to a size limit."""
 _COUNTRY = re.compile("[A-Z]{2}")
 
 
@@ -23,8 +25,8 @@ def read_postal_areas(data: bytes) -> list[PostalArea]:
     if len(data) > MAX_FILE_BYTES:
         raise InvalidInputError("This file is too large. Import one country at a time.")
     areas = []
-    for number, line in enumerate(data.decode("utf-8-sig", "replace").split("\n"), 1):
-        columns = line.rstrip("\r").split("\t")
+    for number, line in enumerate(io.TextIOWrapper(io.BytesIO(data), "utf-8-sig", "replace"), 1):
+        columns = line.rstrip("\n").split("\t", _COLUMN_COUNT)
         if not line.strip() or (len(columns) == _COLUMN_COUNT and not columns[9]):
             continue
         point = parse_coordinates(f"{columns[9]},{columns[10]}") if len(columns) == _COLUMN_COUNT else None
@@ -44,7 +46,11 @@ def _unzip(data: bytes) -> bytes:
     """Return the archive's data file, cut off just beyond the size limit."""
     try:
         with zipfile.ZipFile(io.BytesIO(data)) as archive:
-            files = [info for info in archive.infolist() if info.filename != "readme.txt"]
+            files = [
+                info
+                for info in archive.infolist()
+                if info.filename != "readme.txt" and info.compress_type in _STREAMABLE_COMPRESSION
+            ]
             with archive.open(max(files, key=lambda info: info.file_size)) as file:
                 return file.read(MAX_FILE_BYTES + 1)
     except (zipfile.BadZipFile, zlib.error, EOFError, ValueError, RuntimeError) as error:

@@ -69,6 +69,11 @@ def is_spreadsheet(path: Path) -> bool:
     return any(name.startswith("xl/") or name == "content.xml" for name in names)
 
 
+def is_archive(path: Path, head: bytes) -> bool:
+    """Return whether a file that starts with `head` must be unpacked. Raises UnreadableFileError."""
+    return head.startswith(GZIP_MAGIC) or (head.startswith(ZIP_MAGIC) and not is_spreadsheet(path))
+
+
 def extract_tables(path: Path, head: bytes) -> list[Path]:
     """Extract the files that may be tables. Raises UnreadableFileError."""
     directory = Path(tempfile.mkdtemp(prefix="coopnode-unpacked-"))

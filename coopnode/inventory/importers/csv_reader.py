@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from typing import TextIO
 
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.encodings import detect_encoding
@@ -33,6 +34,8 @@ DELIMITERS = ",;\t|"
 _CONTROL_BYTES = bytes(byte for byte in range(32) if byte not in b"\t\r\n\f")
 _BLOCK_BYTES = 1 << 20
 _SAMPLE_CHARS = 65_536
+MAX_LINE_CHARS = 1 << 20
+"""A line is split into cells in one step, during which no other thread runs."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +47,7 @@ class CsvTable(TableSource):
 
     def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
         with self.path.open(encoding=self.encoding, errors="replace", newline="") as file:
-            reader = csv.reader(file, delimiter=self.delimiter)
+            reader = csv.reader(iter_lines(file, self.path), delimiter=self.delimiter)
             number = 0
             while True:
                 number, line = number + 1, reader.line_num + 1
@@ -58,6 +61,16 @@ class CsvTable(TableSource):
                     )
                     continue
                 yield RawRow(number, line, reader.line_num, cells)
+
+
+def iter_lines(file: TextIO, path: Path) -> Iterator[str]:
+    """Yield the lines of a text file. Raises UnreadableFileError at one of `MAX_LINE_CHARS`."""
+    while line := file.readline(MAX_LINE_CHARS):
+        if len(line) == MAX_LINE_CHARS:
+            raise UnreadableFileError(
+                "{name} contains a product entry that is too large. Export it again.", name=path.name
+            )
+        yield line
 
 
 def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTable:

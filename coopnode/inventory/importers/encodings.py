@@ -10,7 +10,7 @@ import codecs
 import re
 from pathlib import Path
 
-_BLOCK_BYTES = 1 << 20
+_BLOCK_BYTES = 1 << 17
 _SAMPLE_BYTES = 1 << 16
 # Symbols in Windows-1252 but letters in Windows-1250. Between two letters, assume the latter (żółty, miąższ).
 _POLISH = re.compile(r"(?<=[a-zA-Z\xc0-\xff])[\xb3\xb9\xbf\x9f](?=[a-zA-Z\xc0-\xff])")

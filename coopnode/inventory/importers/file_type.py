@@ -53,9 +53,7 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
                     name=path.name,
                     reason=reason,
                 )
-        if head.startswith(archives.GZIP_MAGIC) or (
-            head.startswith(archives.ZIP_MAGIC) and not archives.is_spreadsheet(path)
-        ):
+        if archives.is_archive(path, head):
             return _open_archive(path, head, is_known_header, allow_archive=allow_archive)
         if head.startswith(_SPREADSHEET_MAGIC):
             return open_sheet(path, is_known_header)

@@ -74,7 +74,7 @@ def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
 def _parse_cells(row: str) -> list[str]:
     """Parse the cells of a row, honoring `ss:Index` and `colspan`."""
     cells: list[str] = []
-    _before, *parts = _CELL.split(row)
+    _before, *parts = _CELL.split(row, MAX_COLUMNS + 1)
     for attributes, rest in zip(parts[::2], parts[1::2], strict=True):
         if len(cells) > MAX_COLUMNS:
             break

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from coopnode.common.i18n import Message
+from coopnode.inventory.importers.csv_reader import iter_lines
 from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.inventory.importers.models import BadRow, WithdrawnRow
 from coopnode.inventory.importers.tables import UnreadableFileError
@@ -53,7 +54,7 @@ class RecordSource:
         """Yield the non-empty lines, split at semicolons. Raises UnreadableFileError."""
         encoding = "utf-8-sig" if self.is_utf8 else legacy_encoding
         with self.path.open(encoding=encoding, errors="replace") as file:
-            for number, line in enumerate(file, 1):
+            for number, line in enumerate(iter_lines(file, self.path), 1):
                 try:
                     fields = next(csv.reader([line], delimiter=";")) if is_quoted else line.split(";")
                 except csv.Error as error:

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import partial
 from html.entities import html5
 from pathlib import Path
 from typing import Any
@@ -33,6 +32,7 @@ MAX_ELEMENTS = 50_000
 """The maximum number of XML elements in one product."""
 MAX_TEXT_CHARS = 4_000_000
 """The maximum amount of text in one product."""
+MAX_TAG_BYTES, MAX_NAME_CHARS = 512 * 1024, 1_000
 _BLOCK_BYTES = 1 << 16
 _HEAD_BLOCKS = 4
 """The number of blocks read to detect the format."""
@@ -160,7 +160,15 @@ class _StreamingParser:
         self._parser.ExternalEntityRefHandler = _ignore_external_entity
         # With a DOCTYPE (which is never loaded), expat skips HTML entities; resolve them here.
         self._parser.SkippedEntityHandler = self._handle_skipped_entity
-        self.feed = partial(self._parser.Parse)
+        self._size_bytes = self._parsed_bytes = 0
+
+    def feed(self, block: bytes) -> None:
+        """Parse more input. Expat holds back an incomplete tag, and then parses all its attributes in one step."""
+        self._parser.Parse(block)
+        self._size_bytes += len(block)
+        self._parsed_bytes = max(self._parsed_bytes, self._parser.CurrentByteIndex)
+        if self._size_bytes - self._parsed_bytes > MAX_TAG_BYTES:
+            raise self._size_limit_error()
 
     def close(self) -> None:
         """Signal the end of the input."""
@@ -227,6 +235,8 @@ class _StreamingParser:
             element.text = (element.text or "") + content
 
     def _shorten_name(self, name: str) -> str:
+        if len(name) > MAX_NAME_CHARS or len(self._short_names) > MAX_ELEMENTS:
+            raise self._size_limit_error()
         namespace, _, local = name.rpartition("}")
         short = self._short_names[name] = _PREFIXES.get(namespace, "") + local
         return short

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import re
 from datetime import date
+from itertools import pairwise
 from typing import Any
 
 import mt940
@@ -13,6 +14,9 @@ from coopnode.common.errors import ParseError, truncate_input
 from coopnode.sales.bank.models import BankStatement, StatementEntry, join_texts, to_minor
 
 _STATEMENT_START = re.compile(r"^(?=:20:)|(?<=\{4:)(?=:20:)", re.MULTILINE)
+MAX_FIELD_CHARS = 4_000
+"""Ten times what SWIFT allows. The library's patterns backtrack on long fields."""
+_FIELD_START = re.compile(r"^:(?:2[0158]|6[01245]|86|NS)[A-Z]?:", re.MULTILINE)
 _TEXT_FIELDS = ("purpose", "additional_purpose", "end_to_end_reference", "transaction_details", "customer_reference")
 _PLACEHOLDERS = (None, "NONREF", "NOTPROVIDED")
 _SLASH_NAME = re.compile(r"/NAME/([^/]*)")
@@ -33,6 +37,9 @@ class Statement(mt940.tags.Statement):
 
 def read_mt940(text: str) -> list[BankStatement]:
     """Return the statements in an MT940 file. Raises ParseError."""
+    for start, end in pairwise([0, *(match.start() for match in _FIELD_START.finditer(text)), len(text)]):
+        if end - start > MAX_FIELD_CHARS:
+            raise ParseError("'{text}' is not valid MT940", text=truncate_input(text[start:end]))
     return [_read_statement(block) for block in _STATEMENT_START.split(text)[1:]]
 
 

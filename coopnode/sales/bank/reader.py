@@ -11,6 +11,7 @@ from coopnode.sales.bank.csv_reader import CsvLayout, read_csv
 from coopnode.sales.bank.models import BankStatement
 
 MAX_FILE_BYTES = 20 * 1024 * 1024
+_MAX_LINES, _MAX_LINE_CHARS = 1_000_000, 256 * 1024
 _MT940_BALANCE = re.compile(r"^:60[FM]?:", re.MULTILINE)
 _CSV_SYNTAX = re.compile(r'[;,\t|"]')
 
@@ -32,6 +33,9 @@ def read_statements(data: bytes, layout: CsvLayout) -> list[BankStatement]:
         text = _decode(data)
         if text.lstrip().startswith("<"):
             return read_camt(data)
+        blocks = (text[end - _MAX_LINE_CHARS : end] for end in range(_MAX_LINE_CHARS, len(text), _MAX_LINE_CHARS))
+        if text.count("\n") > _MAX_LINES or any("\n" not in block and "\r" not in block for block in blocks):
+            raise ParseError("it is not a camt.053, MT940 or CSV file")
         if _is_mt940(text):
             from coopnode.sales.bank.mt940_reader import read_mt940
 

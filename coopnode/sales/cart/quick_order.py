@@ -8,6 +8,7 @@ from __future__ import annotations
 import csv
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
@@ -20,9 +21,9 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import archives, fields
 from coopnode.inventory.importers.cell_escaping import unescape_formula
-from coopnode.inventory.importers.tables import MAX_HEADER_ROW, RawRow
+from coopnode.inventory.importers.tables import MAX_HEADER_ROW, RawRow, UnreadableFileError
 from coopnode.p2p.remote_catalogs import is_valid_sku
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.models import MAX_CART_ITEMS, CartItem, validate_item_quantity
@@ -33,8 +34,8 @@ MAX_CHOICES = 20
 """Offers shown for one ambiguous line. The seller column narrows them down."""
 MAX_TOTAL_CHOICES = 2_000
 """Offers loaded for one order, which bounds the work and the size of the page."""
-_MAX_FILE_ROWS = 100_000
-_MAX_CELL_CHARS = 200
+_MAX_FILE_ROWS, _MAX_FILE_CHARS, _MAX_COLUMNS = 100_000, 8_000_000, 200
+_MAX_CELL_CHARS, _MAX_LINE_CHARS = 200, 2_000
 _CODE_COLUMNS = {
     "sku": files.SKU_NAMES,
     "part_number": files.PART_NUMBER_NAMES,
@@ -93,19 +94,27 @@ def parse_text(text: str) -> list[QuickOrderLine]:
 def read_file(path: Path) -> list[QuickOrderLine]:
     """Read the lines of a CSV file or spreadsheet, with or without a header. Raises InvalidInputError."""
     rows: list[tuple[int, list[str]]] = []
-    for row in files.open_table(path, _is_header).iter_raw_rows():
-        if not isinstance(row, RawRow):
-            raise files.InvalidRowsError([row])
-        if len(rows) >= _MAX_FILE_ROWS:
-            raise _too_many_lines_error()
-        rows.append((row.number, row.cells))
+    size_chars = 0
+    with path.open("rb") as file:
+        head = file.read(4)
+    with suppress(UnreadableFileError):  # `open_table` reports it
+        if archives.is_archive(path, head):  # a stranger's two megabytes could unpack to hundreds
+            raise InvalidInputError("{name} is not a table. Save it as CSV.", name=path.name)
+    with files.open_table(path, _is_header) as table:
+        for row in table.iter_raw_rows():
+            if not isinstance(row, RawRow):
+                raise files.InvalidRowsError([row])
+            size_chars += len(row.cells) + sum(map(len, row.cells))
+            if len(rows) >= _MAX_FILE_ROWS or size_chars > _MAX_FILE_CHARS:
+                raise _too_many_lines_error()
+            rows.append((row.number, [cell[:_MAX_LINE_CHARS] for cell in row.cells[:_MAX_COLUMNS]]))
     if all(len(cells) <= 1 for _, cells in rows):  # a text file
         rows = [(number, _split_line(cells[0])) for number, cells in rows if cells]
     return _parse_rows(rows)
 
 
 def _split_line(text: str) -> list[str]:
-    text = text[: 10 * _MAX_CELL_CHARS].strip(" ")
+    text = text[:_MAX_LINE_CHARS].strip(" ")
     delimiter = "\t" if "\t" in text else ";" if ";" in text else ","
     if delimiter == "," and (match := _CODE_AND_QUANTITY.fullmatch(text)):
         return [match[1].strip('"'), match[2]]
@@ -128,15 +137,19 @@ def _parse_rows(rows: Sequence[tuple[int, list[str]]]) -> list[QuickOrderLine]:
             break
     lines = []
     for number, cells in rows[first:]:
-        values = {index: unescape_formula(" ".join(cell.split()))[:_MAX_CELL_CHARS] for index, cell in enumerate(cells)}
+        values = {
+            index: unescape_formula(" ".join(cell.split()))[:_MAX_CELL_CHARS]
+            for index, cell in enumerate(cells)
+            if cell
+        }
         code, quantity = next(filter(None, map(values.get, code_indexes)), ""), values.get(quantity_index, "")
         # An order form lists all products, and only those with a quantity are wanted.
         if quantity not in ("", "0") or (code and not quantity and not first):
             lines.append(QuickOrderLine(number, code, quantity or "1", values.get(seller_index, "")))
+        if len(lines) > MAX_CART_ITEMS:
+            raise _too_many_lines_error()
     if not lines:
         raise InvalidInputError("Enter at least one product code with a quantity.")
-    if len(lines) > MAX_CART_ITEMS:
-        raise _too_many_lines_error()
     return lines
 
 

@@ -9,7 +9,8 @@ import csv
 import io
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from fractions import Fraction
@@ -97,15 +98,16 @@ class ParsedPriceList:
         return self.tax_included if chosen is None else chosen
 
 
-def open_table(path: Path, is_known_header: HeaderPredicate) -> TableSource:
-    """Open a CSV file or spreadsheet. Raises InvalidInputError."""
+@contextmanager
+def open_table(path: Path, is_known_header: HeaderPredicate) -> Iterator[TableSource]:
+    """Open a CSV file or spreadsheet. Raises InvalidInputError, also while the rows are read."""
     try:
         source = open_source(path, is_known_header)
+        if not isinstance(source, TableSource):
+            raise InvalidInputError("{name} is not a table. Save it as CSV.", name=path.name)
+        yield source
     except UnreadableFileError as error:
         raise InvalidInputError(error.message) from error
-    if not isinstance(source, TableSource):
-        raise InvalidInputError("{name} is not a table. Save it as CSV.", name=path.name)
-    return source
 
 
 def match_columns(columns: Iterable[str], patterns: Mapping[str, str]) -> dict[str, list[str]]:
@@ -120,12 +122,11 @@ def match_columns(columns: Iterable[str], patterns: Mapping[str, str]) -> dict[s
 
 def read_price_list(path: Path, currency: str) -> ParsedPriceList:
     """Read a price list. *currency* applies unless the file names one. Raises InvalidInputError."""
-    table = open_table(path, lambda names: len(match_columns(names, _COLUMN_NAMES)) > 1)
-    columns = _select_columns(table)
+    with open_table(path, lambda names: len(match_columns(names, _COLUMN_NAMES)) > 1) as table:
+        columns, rows = _select_columns(table), list(islice(table.iter_rows(), MAX_PRICE_LINES + 1))
     price_column = describe_price_column(columns.get("price", ""), currency)
     if price_column.measure:
         raise InvalidInputError("Contract prices must be per unit of sale, not per {unit}.", unit=price_column.measure)
-    rows = list(islice(table.iter_rows(), MAX_PRICE_LINES + 1))
     if not 0 < len(rows) <= MAX_PRICE_LINES:
         raise InvalidInputError("A price list must have 1 to {limit} lines.", limit=MAX_PRICE_LINES)
     bad_rows = [row for row in rows if isinstance(row, BadRow)]

@@ -17,6 +17,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import ApiRequest, get_query_schemas
 from coopnode.web.api.endpoints import JSON, ApiEndpoint
+from coopnode.web.request_bodies import read_body
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 RequestT = TypeVar("RequestT", bound=ApiRequest)
@@ -76,7 +77,7 @@ async def parse_json_body(request: web.Request, request_type: type[RequestT]) ->
     if request.content_type != JSON:
         raise NodeError("The request body must be {json}.", json=JSON, status=415, code="unsupported_type")
     try:
-        return msgspec.json.decode(await request.read(), type=request_type)
+        return msgspec.json.decode(await read_body(request), type=request_type)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise InvalidInputError("Invalid request body: {reason}.", reason=error) from None
 

@@ -65,7 +65,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         account = await node.read(stripe_account.load_credentials, node.context)
         if account is None or not account.webhook_secret:
             raise NotFoundError("Page not found.")
-        body, signature = await request.read(), request.headers.get("Stripe-Signature", "")
+        body, signature = await read_body(request), request.headers.get("Stripe-Signature", "")
         order_id = await asyncio.to_thread(_verify_stripe_event, body, signature, account.webhook_secret)
         if order_id is None:
             raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)

@@ -230,6 +230,7 @@ def create_limited_runner(
         access_log=None,
         shutdown_timeout=shutdown_timeout_s,
         max_line_size=MAX_LINE_BYTES,
+        read_bufsize=64 * 1024,  # also limits how many HTTP chunks are parsed in one step
         keepalive_timeout=KEEPALIVE_TIMEOUT_S,
         auto_decompress=False,  # aiohttp would decompress even bodies that we reject
     )

@@ -192,3 +192,13 @@ def test_unexpected_msgpack_error_is_reported_as_malformed(monkeypatch: pytest.M
     monkeypatch.setattr(msgpack, "unpackb", raise_value_error)
     with raises_rejection(RejectionReason.MALFORMED):
         encoding.unpack(b"\x01")
+
+
+def test_values_are_counted_without_decoding() -> None:
+    data = msgpack.packb([[0] * 20, {"a": b"\x91" * 99}, dict.fromkeys(range(20))])
+    encoding.check_value_count(data, 66)
+    with raises_rejection(RejectionReason.TOO_LARGE):
+        encoding.check_value_count(data, 65)
+    for length in range(len(data)):
+        with raises_rejection(RejectionReason.MALFORMED):
+            encoding.check_value_count(data[:length], 66)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 
 import msgspec
@@ -124,6 +125,7 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         """Save a list under a name."""
         name, encoded, now_ms = form.get("name", ""), form.get("list", ""), node.context.env.now_ms()
         try:
+            await asyncio.to_thread(lambda: shopping_models.decode_list_link(encoded).parse_lines())  # may be too long
             await node.write(
                 lambda tx: saved_details.save_list(tx, get_account_id(tx, session, form), name, encoded, now_ms)
             )
