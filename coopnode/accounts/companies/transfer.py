@@ -22,8 +22,10 @@ from coopnode.accounts.companies import purchases, registration, spend, supplier
 from coopnode.accounts.companies.purchases import PurchaseRequest
 from coopnode.accounts.companies.registration import CompanyDetails
 from coopnode.accounts.companies.spend import Amount, CompanyOrder
+from coopnode.accounts.companies.users import MAX_USERS
 from coopnode.accounts.standing_orders import operations as standing_orders
 from coopnode.accounts.standing_orders.models import StandingOrder
+from coopnode.accounts.standing_orders.operations import MAX_PER_BUSINESS
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -33,6 +35,8 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto import keys
+from coopnode.protocol.encoding import check_value_count
+from coopnode.protocol.errors import ProtocolError
 from coopnode.sales.cart import checkout
 from coopnode.sales.customers.accounts import announce_import, load_credentials
 from coopnode.sales.orders import company_keys
@@ -43,6 +47,8 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.companies import CompanyRole, CompanyRow, CompanyUserRow, PurchaseRow, PurchaseStatus
 
 MAGIC = b"coopnode company account v1\n"
+MAX_ARCHIVE_VALUES = 2_000_000
+"""Enough for about 12,000 orders of ten lines."""
 MAX_ARCHIVE_MIB = 100
 MAX_ARCHIVE_BYTES = MAX_ARCHIVE_MIB * 2**20
 MAX_IMPORTED_BYTES = 20 * MAX_ARCHIVE_BYTES
@@ -51,6 +57,8 @@ _ALL = 2**31 - 1
 _Time = Annotated[int, Meta(ge=0, le=2**42)]
 _Seed = Annotated[bytes, Meta(min_length=keys.SEED_BYTES, max_length=keys.SEED_BYTES)]
 _Text = Annotated[str, Meta(max_length=purchases.MAX_NOTE_CHARS)]
+_EncodedList = Annotated[str, Meta(max_length=saved_details.MAX_LIST_CHARS)]
+_Json = Annotated[bytes, Meta(max_length=2**20)]
 
 
 class ArchivedUser(Struct, frozen=True):
@@ -74,7 +82,7 @@ class ArchivedPurchase(Struct, frozen=True):
     decided_by: _Text
     decided_at_ms: _Time
     comment: _Text
-    content: bytes
+    content: _Json
 
 
 class CompanyArchive(Struct, frozen=True, kw_only=True):
@@ -88,12 +96,12 @@ class CompanyArchive(Struct, frozen=True, kw_only=True):
     home_sequence: _Time
     details: CompanyDetails
     sites: list[PostalAddress]
-    cost_centers: dict[str, Amount | None]
-    users: list[ArchivedUser]
-    lists: dict[str, str]
+    cost_centers: Annotated[dict[_Text, Amount | None], Meta(max_length=registration.MAX_COST_CENTERS)]
+    users: Annotated[list[ArchivedUser], Meta(max_length=MAX_USERS)]
+    lists: Annotated[dict[_Text, _EncodedList], Meta(max_length=saved_details.MAX_SHARED_LISTS)]
     suppliers: list[bytes]
     purchases: list[ArchivedPurchase]
-    standing_orders: list[bytes]
+    standing_orders: Annotated[list[_Json], Meta(max_length=MAX_PER_BUSINESS)]
     """Each a `StandingOrder` as JSON."""
     orders: list[tuple[CompanyOrder, dict[str, bytes]]]
     """Each with its documents, as `spend.load_documents` returns them."""
@@ -173,14 +181,16 @@ def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:
             data = keystore.decrypt_with_passphrase(passphrase, file[len(MAGIC) :], MAGIC)
         except keystore.SecretDecryptionError:
             raise InvalidInputError("The passphrase is wrong, or the file is damaged. Nothing was imported.") from None
-        with suppress(msgspec.DecodeError, RecursionError):
+        with suppress(msgspec.DecodeError, UnicodeError, RecursionError, ProtocolError):
+            check_value_count(data, MAX_ARCHIVE_VALUES)
             archive = msgspec.msgpack.decode(data, type=CompanyArchive)
             for purchase in archive.purchases:
                 msgspec.json.decode(purchase.content, type=PurchaseRequest)
             for content in archive.standing_orders:
                 msgspec.json.decode(content, type=StandingOrder)
-            return archive
-    raise InvalidInputError("This file is not an export of a company account.")
+            if len({order.thread_id for order, _ in archive.orders}) == len(archive.orders):
+                return archive
+    raise InvalidInputError("This file is not an export of a company account, or it has too many entries.")
 
 
 def import_company(
