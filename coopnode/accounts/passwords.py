@@ -14,8 +14,10 @@ from coopnode.common.errors import InvalidInputError
 MIN_PASSWORD_CHARS, MAX_PASSWORD_CHARS = 12, 200
 MIN_STRENGTH = 3
 """On zxcvbn's scale from 0 to 4. It stands for an estimated 10^8 guesses or more."""
-_MAX_RATED_CHARS = 72
+_MIN_RATED_CHARS, _MAX_RATED_CHARS = 20, 72
 """zxcvbn takes too long on more."""
+_MAX_RATED_SYMBOLS = 10
+"""zxcvbn tries every way of reading the different digits and symbols as letters, which takes seconds for twenty."""
 _SALT_BYTES = 16
 
 
@@ -41,7 +43,10 @@ def check_strength(password: str, context_words: Iterable[str] = ()) -> None:
     words = ["coopnode"]
     for text in context_words:
         words += [text, re.sub(r"\W", "", text), *re.findall(r"\w{3,}", text)]
-    if zxcvbn(password[:_MAX_RATED_CHARS], words)["score"] < MIN_STRENGTH:
+    rated = password[:_MAX_RATED_CHARS]
+    while len(rated) > _MIN_RATED_CHARS and sum(not char.isalpha() for char in set(rated)) > _MAX_RATED_SYMBOLS:
+        rated = rated[:-1]
+    if zxcvbn(rated, words)["score"] < MIN_STRENGTH:
         raise InvalidInputError("This password is too easy to guess. Use a few unrelated words.")
 
 

@@ -17,7 +17,7 @@ LARGE_SIZE_PX, CARD_SIZE_PX, THUMBNAIL_SIZE_PX = 1_200, 520, 240
 """Length of the longer side on product pages, on product cards and in lists."""
 MAX_IMAGE_BYTES = 12 * 1024 * 1024
 """Maximum size of an input file; enough for camera photos."""
-MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 25_000_000, "GIF": 25_000_000}
+MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 17_000_000, "GIF": 25_000_000}
 """Pixel limit per format. JPEG can be decoded at reduced size, while the others need up to 15 bytes per pixel."""
 MAX_JPEG_SCANS = 40
 """Limit on the scans of a progressive JPEG. A thousand take minutes to decode; encoders write about ten."""

@@ -17,7 +17,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import NotFoundError
+from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -39,6 +39,8 @@ _BINDING_STATUSES = frozenset(OrderStatus) - {
     *(OrderStatus.NEW, OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.REJECTED, OrderStatus.CANCELED)
 }
 Amount = Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)]
+MAX_ZIP_BYTES, _MIN_DOCUMENT_BYTES = 256 * 2**20, 4_096
+"""Unpacked size of one download, and the least that a document counts. Imported documents come from strangers."""
 
 
 class CompanyOrderLine(Struct, frozen=True):
@@ -206,8 +208,8 @@ def build_csv(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> str:
 
 
 def build_invoice_zip(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> bytes:
-    """Return all invoices and credit notes as PDF, UBL and CII, in one folder per seller. Raises NotFoundError."""
-    output, written = io.BytesIO(), dict[str, int]()
+    """Return all invoices and credit notes as PDF, UBL and CII, in one folder per seller. Raises NodeError."""
+    output, written, size_bytes = io.BytesIO(), dict[str, int](), 0
     with zipfile.ZipFile(output, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as zip_file:
         for purchase, order in orders:
             folder = f"{_to_filename(order.seller_name)}-{order.seller.hex()[:6]}"
@@ -217,11 +219,22 @@ def build_invoice_zip(mailbox: MessageBox, orders: Iterable[PurchasedOrder]) -> 
                     path = f"{folder}/{order.thread_id.hex()[:8]}-{_to_filename(name)}"
                 if path not in written:  # a monthly invoice belongs to several orders
                     written[path] = checksum
-                    with suppress(zlib.error):
-                        zip_file.writestr(path, zlib.decompressobj().decompress(compressed, archive.MAX_FILE_BYTES))
+                    size_bytes += _add_document(zip_file, path, compressed)
+                if size_bytes > MAX_ZIP_BYTES:
+                    raise InvalidInputError("There are too many invoices for one download. Choose a shorter period.")
     if not written:
         raise NotFoundError("There are no invoices for these orders yet.")
     return output.getvalue()
+
+
+def _add_document(zip_file: zipfile.ZipFile, path: str, compressed: bytes) -> int:
+    """Add a document unless it is damaged, and return an upper bound on the bytes that were unpacked."""
+    try:
+        content = zlib.decompressobj().decompress(compressed, archive.MAX_FILE_BYTES)
+    except zlib.error:
+        return archive.MAX_FILE_BYTES
+    zip_file.writestr(path, content)
+    return max(len(content), _MIN_DOCUMENT_BYTES)
 
 
 def get_month(time_ms: int) -> str:
