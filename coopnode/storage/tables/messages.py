@@ -149,6 +149,7 @@ class MessageTable:
 
         *postponed* maps the IDs of messages whose data must be kept for now to the time at which it is to be erased.
         """
+        self._db.execute("DELETE FROM jobs WHERE subject_id = ? AND kind = 'email'", (thread_id,))
         self._db.execute("UPDATE messages SET erase_at_ms = NULL WHERE thread = ?", (thread_id,))
         for message_id, at_ms in (postponed or {}).items():
             self._db.execute("UPDATE messages SET erase_at_ms = ? WHERE message_id = ?", (at_ms, message_id))

@@ -19,6 +19,7 @@ from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.guests.emails import QueuedEmail, erase_emails, queue_email
 from coopnode.sales.orders import notifications
+from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.services import checkout
@@ -160,3 +161,13 @@ async def test_orders_in_a_buyers_name_lose_no_confirmation(
     tomorrow_ms = shop.node.context.env.now_ms() + 25 * 3_600_000
     monkeypatch.setattr(type(shop.node.context.env), "now_ms", lambda _: tomorrow_ms)
     assert len(await list_recipients(shop, smtp)) == 5
+
+
+async def test_erasing_a_customer_erases_their_unsent_email(shop: RunningNode, smtp: FakeSmtpServer) -> None:
+    smtp.replies = 2 * ["550 no"]
+    await check_out(shop, "gil@example.org")
+    (confirmation,) = await shop.node.read(lambda tx: tx.jobs.list_latest(1))
+    email = QueuedEmail("gil@example.org", "en", "Payment", "IBAN", purpose=EmailPurpose.PAYMENT)
+    await shop.node.write(queue_email, shop.node.context, email, thread_id=confirmation.subject_id)
+    await shop.node.execute(EraseCustomerData(confirmation.subject_id.hex(), force=True))
+    assert "gil@" not in str(await shop.node.read(lambda tx: tx.jobs.list_latest(9)))
