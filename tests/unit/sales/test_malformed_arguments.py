@@ -77,6 +77,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "legal.set": {"kind": "terms", "language": "de", "text": "Text"},
     "legal.template": {"kind": "terms", "language": "de"},
     "customer.list": {"status": "approved", "query": "b"},
+    "customer.move": {"customer": "bert", "site": "bert", "is_confirmed": True},
     "customer.show": {"customer": "bert"},
     "customer.set": {
         "customer": "bert",
