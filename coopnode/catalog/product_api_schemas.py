@@ -87,8 +87,8 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
     cursor: Annotated[
         str,
         Meta(
-            pattern="^[0-9a-f.]*$",
-            max_length=200,
+            pattern="^[0-9a-f.-]*$",
+            max_length=2_000,
             description="Cursor from the previous response; keep all other parameters unchanged.",
         ),
     ] = ""

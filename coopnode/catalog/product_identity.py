@@ -69,7 +69,7 @@ def decode_identity(value: bytes) -> Mapping[str, Any] | None:
     """
     try:
         fields = _decode_identity(value)
-    except ValueError:
+    except (ValueError, RecursionError):
         return None
     return fields if "title" in fields else None
 

@@ -20,6 +20,7 @@ from coopnode.catalog.categories.mappings import load_mappings
 from coopnode.catalog.categories.tree import Category, CategoryTree, build_tree
 from coopnode.catalog.models import ListingHits
 from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.catalog.skipped_records import load_valid_counts
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NotFoundError
@@ -207,6 +208,10 @@ class CatalogReader:
         """The co-op's category tree."""
         return get_category_tree(self._context)
 
+    @cached_property
+    def _valid_counts(self) -> dict[bytes, int]:
+        return load_valid_counts(self._tx)
+
     def list_listing_categories(self, listing: Json) -> tuple[Category, ...]:
         """Return the co-op's categories that a listing is in, from the top down."""
         member = listing["member"]
@@ -290,6 +295,7 @@ class CatalogReader:
             if sha256(key).hexdigest().startswith(hash_prefix)
             and (sku := parse_sku(key)) is not None
             and self.visibility.shows_encoded(member_id, sku, value)
+            and (member_id not in self._valid_counts or _decode_record(LISTING, key, value) is not None)
         ]
 
     def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> Json | None:
@@ -324,6 +330,7 @@ class CatalogReader:
         """
         summary = self._get_member_summary(member_id)
         member = summary.data | {"age_s": None if summary.as_of_ms is None else self._compute_age_s(summary.as_of_ms)}
+        member["listings"] = self._valid_counts.get(member_id, member["listings"])
         member["badges"] = self.list_badges(member_id)
         if include_hidden:
             return member

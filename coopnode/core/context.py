@@ -6,7 +6,8 @@ thread and sends the resulting `PostCommit`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from coopnode import __version__
@@ -21,6 +22,7 @@ from coopnode.core import charter_presets, keystore, local_coop_state, restore_d
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
+from coopnode.core.isolation import ItemOutcome, isolate
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
@@ -138,6 +140,17 @@ class NodeContext:
 
     def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run *function* in one transaction; on failure, roll back the in-memory state too."""
+        with self._restore_on_error():
+            return self.database.write(function, *args, **kwargs)
+
+    @contextmanager
+    def isolate(self, tx: Transaction) -> Iterator[ItemOutcome]:
+        """Like `isolation.isolate`, but also roll back this context's in-memory state."""
+        with isolate(tx) as outcome, self._restore_on_error():
+            yield outcome
+
+    @contextmanager
+    def _restore_on_error(self) -> Iterator[None]:
         ingest_snapshot, publisher_snapshot, was_member = (
             self.ingest.snapshot(),
             self.publisher.snapshot(),
@@ -145,7 +158,7 @@ class NodeContext:
         )
         keys = self.keys
         try:
-            return self.database.write(function, *args, **kwargs)
+            yield
         except BaseException:
             self.ingest.restore(ingest_snapshot)
             self.publisher.restore(publisher_snapshot)
@@ -221,7 +234,7 @@ class NodeContext:
         self, tx: Transaction, items: Sequence[tuple[ItemKind, bytes]]
     ) -> tuple[list[IngestResult], PostCommit]:
         """Validate and store signed gossip from peers, then process its consequences."""
-        results = [self.ingest.ingest(tx, kind, data) for kind, data in items]
+        results = [self.ingest.ingest_received(tx, kind, data) for kind, data in items]
         for result in results:
             if (
                 result.status is IngestStatus.ACCEPTED
@@ -247,14 +260,14 @@ class NodeContext:
         if roster_proof is not None:  # blocks apply to the genesis, not to the preview
             self._set_roster_proof(tx, None)
         for data in identity_statements:
-            self.ingest.ingest(tx, ItemKind.IDENTITY, data)
+            self.ingest.ingest_received(tx, ItemKind.IDENTITY, data)
         try:
             for data in blocks:
                 post_commit.roster_changed = (
                     self._import_certificate(tx, data, post_commit) or post_commit.roster_changed
                 )
         except ProtocolError as error:
-            rejection = error
+            rejection = None if self.consensus.has_unapplied_block(tx) else error  # the gap is not the peer's fault
         if roster_proof is not None and not post_commit.roster_changed:
             self._set_roster_proof(tx, roster_proof)
         post_commit.merge(self.process_pending(tx))

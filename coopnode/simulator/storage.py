@@ -276,6 +276,13 @@ class MemoryTransaction:
     blocks: MemoryBlockTable
     catalogs: MemoryCatalogTable
 
+    def begin_savepoint(self) -> None:
+        """Do nothing: the simulation has no failing items."""
+
+    def end_savepoint(self, *, roll_back: bool) -> None:
+        """Stop the simulation if an item has failed."""
+        assert not roll_back, "an item raised an unexpected exception"
+
     def as_transaction(self) -> Transaction:
         """Cast to `Transaction` for code that expects the real type."""
         return cast(Transaction, self)

@@ -158,6 +158,18 @@ class Transaction:
     offers: OfferTable
     punchout: PunchOutTable
 
+    def begin_savepoint(self) -> None:
+        """Start a part of a write transaction that can be undone on its own. Savepoints nest."""
+        self.connection.execute("SAVEPOINT item")
+
+    def end_savepoint(self, *, roll_back: bool) -> None:
+        """Keep or undo the writes since the matching `begin_savepoint`."""
+        if roll_back:
+            self.connection.execute("ROLLBACK TO item")
+            self.catalogs.clear_cache()
+            self.gossip_items.clear_cache()
+        self.connection.execute("RELEASE item")
+
 
 class Database:
     """An open SQLite database."""
@@ -388,6 +400,13 @@ _DISK_ERROR_TEXTS = {
 """Maps OS errors to SQLite's messages, since transactions also write small files next to the database."""
 _VALUE_ERROR_TEXTS = ("Error binding", "integer overflow", "too many SQL variables", "LIKE or GLOB pattern")
 """How SQLite's messages about values begin, where the exception's class does not tell."""
+
+
+def is_storage_failure(error: BaseException) -> bool:
+    """Return whether the database or disk is at fault, rather than one item. Works inside a transaction too."""
+    if isinstance(error, sqlite3.Error):
+        error = translate_error(error, Path())
+    return isinstance(error, StorageError) or (isinstance(error, OSError) and error.errno in _DISK_ERROR_TEXTS)
 
 
 def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError | RejectedValueError:

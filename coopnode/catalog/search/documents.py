@@ -11,10 +11,8 @@ import re
 from binascii import crc32, crc_hqx
 from bisect import bisect_right
 from functools import lru_cache
-from typing import Annotated
 
 import msgspec
-from msgspec import Meta
 
 from coopnode.catalog import product_identity, unit_prices
 from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings, classify_listing
@@ -23,7 +21,7 @@ from coopnode.catalog.search import ranking, title_terms, tokenizer
 from coopnode.catalog.search.measures import parse_measure
 from coopnode.common.units import BaseAmount, BaseUnit
 from coopnode.protocol.catalog.moderation import compute_fingerprints
-from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
+from coopnode.protocol.catalog.records import LISTING, decode_record
 
 TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
 """Full-text fields. LABEL holds brand, category, tags and sizes.
@@ -57,15 +55,15 @@ class SearchableListing(msgspec.Struct, gc=False):
 
     title: str
     attributes: dict[str, str] | None = None
-    base_quantity: Annotated[int, Meta(ge=1)] = 1
+    base_quantity: int = 1
     brand: str = ""
     category: tuple[str, ...] = ()
     currency: str = ""
-    gtin: Annotated[str, Meta(max_length=14)] = ""
+    gtin: str = ""
     language: str = ""
     mpn: str = ""
-    pack_milli: Annotated[int, Meta(ge=1, le=MAX_QUANTITY_MILLI)] = 1_000
-    price_minor: Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)] | None = None
+    pack_milli: int = 1_000
+    price_minor: int | None = None
     tags: tuple[str, ...] = ()
     text: str = ""
     unit: str = ""
@@ -93,7 +91,6 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     unit_price: int | None = None
 
 
-_decode_listing = msgspec.msgpack.Decoder(SearchableListing).decode
 _encode_document = msgspec.json.Encoder().encode
 
 
@@ -104,10 +101,9 @@ def build_document(
 
     *mappings* are the seller's choices of co-op categories.
 
-    Raises ValueError if the value cannot be decoded. A listing that breaks other rules may be indexed, but is filtered
-    out when it is shown.
+    Raises ProtocolError if the listing is invalid.
     """
-    listing = _decode_listing(value)
+    listing = msgspec.convert(decode_record(LISTING, key, value), SearchableListing)
     language = listing.language[:2].lower()
     words, terms, length = title_terms.analyze_title(listing.title, language)
     listing_hash = hash_listing(member_id, key)

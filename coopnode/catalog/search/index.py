@@ -32,7 +32,7 @@ from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "6"
+INDEX_FORMAT = "7"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000
@@ -84,11 +84,12 @@ class SearchIndex:
         *,
         is_new: bool,
         mappings: CategoryMappings = NO_MAPPINGS,
+        on_error: Callable[[bytes, Exception], None] = lambda *_: None,
     ) -> int:
-        """Index a member's listings, given as (key, encoded value), and return the number of malformed ones.
+        """Index a member's listings, given as (key, encoded value), and return the number of skipped ones.
 
-        The caller need not validate the listings. Set *is_new* only if none of them is in the index yet; it saves time
-        by not deleting their old versions.
+        *on_error* gets the key of each listing that is invalid or raises. Set *is_new* only if none of them is in the
+        index yet; it saves time by not deleting their old versions.
         """
         if len(member_id) != MEMBER_ID_BYTES:
             raise ValueError(f"a member ID must be {MEMBER_ID_BYTES} bytes long")
@@ -97,7 +98,8 @@ class SearchIndex:
         for key, value in records:
             try:
                 documents.append((key, search_documents.build_document(member_id, seller, key, value, mappings)))
-            except ValueError:
+            except Exception as error:
+                on_error(key, error)
                 documents.append((key, ""))
                 malformed_count += 1
         # Add in one burst. Otherwise Tantivy's thread sleeps after each document, and waking it costs as much as the
@@ -109,6 +111,10 @@ class SearchIndex:
             if document:
                 add(document)
         return malformed_count
+
+    def count_listings(self, member_id: bytes) -> int:
+        """Return the number of a member's listings at the last commit."""
+        return engine.count_matches(self._vocabulary.searcher, engine.match_term(SELLER, member_id.hex()))
 
     def remove_listings(self, member_id: bytes, keys: Iterable[bytes]) -> None:
         """Remove listings of a member. Unknown keys are ignored."""

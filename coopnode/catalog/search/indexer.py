@@ -16,10 +16,12 @@ from array import array
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from itertools import chain, repeat
+from functools import partial
+from itertools import chain, islice, repeat
 from pathlib import Path
 from typing import Any
 
+from coopnode.catalog.categories.classifier import NO_MAPPINGS
 from coopnode.catalog.categories.mappings import load_mappings
 from coopnode.catalog.models import ListingHits
 from coopnode.catalog.search.documents import hash_listing
@@ -29,7 +31,7 @@ from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, run_s
 from coopnode.core.supervision import TaskSupervisor, idle, report_failure, report_progress
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import CATEGORY, LISTING, PROFILE, STOCK
+from coopnode.protocol.catalog.records import CATEGORY, LISTING, PROFILE, STOCK, decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Database, Transaction
 from coopnode.storage.trie.collections import CollectionChanges
@@ -75,8 +77,7 @@ class SearchIndexer:
         """Member locations from their profiles, as (latitude, longitude) in degrees times 10^7."""
         self.on_change: Callable[[StreamId, Mapping[str, CollectionChanges], int], None] | None = None
         """Called for every change, to notify read-only worker processes."""
-        self.rejected_count = 0
-        """Number of malformed listings that were not indexed."""
+        self._skipped = self._stock_indexer.skipped
         self._preindexed: dict[StreamId, set[int]] = {}
         self._sync_counts: dict[StreamId, int] = {}
         self._change_counts = Counter[StreamId]()
@@ -126,6 +127,13 @@ class SearchIndexer:
         if self.on_change is not None:
             self.on_change(stream, changed, seq)
         self._submit_job(self._apply_change, stream, changed, seq)
+
+    async def retry_record(self, member_id: bytes, collection: str, key: bytes) -> None:
+        """Index the current version of a skipped record. If that fails, it is set aside again."""
+        assert self._run_on_writer is not None
+        await self._run_on_writer(
+            self._run_job, self._retry_record, StreamId(member_id, STREAM_PUBLIC), collection, key
+        )
 
     def begin_preindexing(self, stream: StreamId) -> None:
         """Record that the first download of a member's catalog has started, so that it is indexed as it arrives."""
@@ -319,6 +327,33 @@ class SearchIndexer:
             self._remapped.setdefault(stream, self.index.checkpoint)
             self._dirty.set()
         self._apply_listing_change(stream, changed.get(LISTING, CollectionChanges()), seq)
+        for collection in changed.keys() - {LISTING, STOCK, PROFILE} if stream.number == STREAM_PUBLIC else ():
+            self._check_rows(stream, collection, changed[collection].put)
+            for chunk_id in islice(chain(changed[collection].new_chunks, changed[collection].replaced_chunks), 1):
+                self._check_rows(stream, collection, self._database.read(_get_chunk_records, chunk_id) or {})
+        if not self._dirty.is_set():  # otherwise the commit does it
+            self._skipped.save()
+
+    def _check_rows(self, stream: StreamId, collection: str, rows: Mapping[bytes, bytes]) -> None:
+        """Report invalid records of a type that is not indexed. Their readers treat them as absent."""
+        for key, value in rows.items():
+            with self._skipped.skip_on_error(stream.member_id, collection, key):
+                decode_record(collection, key, value)
+
+    def _retry_record(self, stream: StreamId, collection: str, key: bytes) -> None:
+        value = self._database.read(lambda tx: tx.catalogs.get(stream, collection, key)) if key else None
+        rows = {} if value is None else {key: value}
+        self._change_counts[stream] += 1
+        if not key:  # the category mappings, which affect every listing
+            run_steps(self._reindex_steps(stream))
+        elif collection == LISTING:
+            self._index_rows(stream, rows.items(), is_new=False)
+        elif collection in (STOCK, PROFILE):
+            self._stock_indexer.apply_record(stream, collection, rows)
+        else:
+            self._check_rows(stream, collection, rows)
+        self.index.commit(self.index.checkpoint)
+        self._commit()
 
     def _apply_listing_change(self, stream: StreamId, changed: CollectionChanges, seq: int) -> None:
         idle = self._searchable_seq == self._seq
@@ -390,10 +425,13 @@ class SearchIndexer:
         return not pending
 
     def _index_rows(self, stream: StreamId, rows: RecordRows, *, is_new: bool) -> None:
-        mappings = self._database.read(load_mappings, stream.member_id)
-        self.rejected_count += self.index.add_listings(stream.member_id, rows, is_new=is_new, mappings=mappings)
+        mappings, skip = NO_MAPPINGS, partial(self._skipped.add, stream.member_id, LISTING)
+        with self._skipped.skip_on_error(stream.member_id, CATEGORY, b""):
+            mappings = self._database.read(load_mappings, stream.member_id)
+        self.index.add_listings(stream.member_id, rows, is_new=is_new, mappings=mappings, on_error=skip)
 
     def _commit(self) -> None:
+        self._skipped.save()  # First, because the records before the checkpoint are not read again.
         if self._deferred:  # Other changes become searchable, but the checkpoint must stay before the deferred ones.
             self.index.commit(self.index.checkpoint)
             return
@@ -403,6 +441,7 @@ class SearchIndexer:
                 [self._seq if self._complete_seq is None else self._complete_seq, *self._remapped.values()]
             )
             self.index.commit(self.index.checkpoint if self._is_broken else complete_seq)
+        self._skipped.update_counts(self.index.count_listings, self.index.checkpoint)
         # Caches and workers follow this number, so it must still rise when a deferred remapping is done.
         self._searchable_seq = self._seq - 1 if self._remapped else self._seq
 

@@ -88,8 +88,8 @@ class StockBitmap:
         split_records = ((key.partition(b"\0"), value) for key, value in records)
         self.get_member_stock(member_id).update(
             (hash_listing(member_id, sku), _is_available(value))
-            for (sku, _, location), value in split_records
-            if not location
+            for (sku, separator, location), value in split_records
+            if separator and not location
         )
 
     def remove(self, member_id: bytes, keys: Iterable[bytes]) -> None:

@@ -20,11 +20,10 @@ from typing import NamedTuple
 from coopnode.catalog.search.change_poller import get_changes_since
 from coopnode.catalog.search.index import INDEX_FORMAT
 from coopnode.catalog.search.stock_bitmap import MemberStockSet, StockBitmap
+from coopnode.catalog.skipped_records import SkippedRecords
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import StreamId, StreamVersion
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOCK
-from coopnode.protocol.encoding import unpack
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Database, StorageError, Transaction
 from coopnode.storage.trie.collections import CollectionChanges
@@ -56,7 +55,7 @@ class StockIndexer:
 
     def __init__(self, directory: Path, database: Database) -> None:
         self._directory, self._database = directory, database
-        self.stock = StockBitmap()
+        self.stock, self.skipped = StockBitmap(), SkippedRecords(database)
         self.locations: dict[bytes, tuple[int, int]] = {}
         """Member locations from their profiles, as (latitude, longitude) in degrees times 10^7."""
         self._seq: dict[StreamId, int] = {}
@@ -93,6 +92,13 @@ class StockIndexer:
             self._is_consistent = False
             raise
 
+    def apply_record(self, stream: StreamId, collection: str, rows: Mapping[bytes, bytes]) -> None:
+        """Apply stored stock or profile records once more."""
+        if collection == STOCK:
+            self._index_rows(stream, rows)
+        else:
+            self._update_location(stream)
+
     def save_steps(self) -> WorkSteps:
         """Save the outdated stock snapshots, yielding after each. Disk errors are logged, not raised."""
         for stream in list(self._dirty_streams):
@@ -106,7 +112,9 @@ class StockIndexer:
             yield
 
     def _update_location(self, stream: StreamId) -> None:
-        location = self._database.read(_get_location, stream)
+        location = None
+        with self.skipped.skip_on_error(stream.member_id, PROFILE, PROFILE_KEY):
+            location = self._database.read(_get_location, stream)
         if location is None:
             self.locations.pop(stream.member_id, None)
         else:
@@ -134,7 +142,14 @@ class StockIndexer:
 
     def _index_rows(self, stream: StreamId, rows: Mapping[bytes, bytes]) -> None:
         decode_cached = cache(_decode_stock)  # Records from one import differ only in quantity, so values repeat.
-        self.stock.update(stream.member_id, ((key, decode_cached(value)) for key, value in rows.items()))
+        decoded = []
+        for key, value in rows.items():
+            try:
+                decoded.append((key, decode_cached(value)))
+            except Exception as error:
+                self.skipped.add(stream.member_id, STOCK, key, error)
+                decoded.append((key, None))
+        self.stock.update(stream.member_id, decoded)
         self._dirty_streams.add(stream)
 
     def _load_snapshot(self, tx: Transaction, stream: StreamId) -> bool:
@@ -230,16 +245,10 @@ def _get_location(tx: Transaction, stream: StreamId) -> tuple[int, int] | None:
         if stream_state is None or stream_state.head is None
         else tx.catalogs.get_from_state(stream_state, PROFILE, PROFILE_KEY)
     )
-    try:
-        location = None if value is None else records.decode_record(PROFILE, PROFILE_KEY, value).get("place")
-    except ProtocolError:
-        return None
+    location = None if value is None else records.decode_record(PROFILE, PROFILE_KEY, value).get("place")
     return None if location is None else (location["lat_e7"], location["lon_e7"])
 
 
 def _decode_stock(value: bytes) -> object:
-    """Decode a stock record, or return None (out of stock) if it is malformed."""
-    try:
-        return unpack(value)
-    except ProtocolError:
-        return None
+    """Decode and validate a stock value. A record with an invalid key belongs to no listing, so any key will do."""
+    return records.decode_record(STOCK, b"-\0", value)

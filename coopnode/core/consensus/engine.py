@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain
@@ -26,6 +27,8 @@ from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.isolation import BLOCK_JOB, CONSENSUS_JOB, isolate, set_aside_on_error
+from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -47,6 +50,8 @@ RECOVERY_REVISION_KEY = "teller_recovery_revision"
 """Key in `meta`: the revision (timestamp) after which this database holds every statement that the node signed."""
 CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})
 """Kinds of consensus message that a teller signs at most once per round (slot)."""
+BLOCK_RETRY_INTERVAL_MS = 10_000
+_STEP_JOB_KEY = "step"
 MAX_UNANIMOUS_TELLERS = 3
 """Up to this many tellers, votes are unanimous and a restored teller recovers its votes from the others."""
 
@@ -72,6 +77,10 @@ class ConsensusEngine:
         self._recovery_rounds: ConsensusRounds | None = None
         """Consensus state of the replacement tellers, after the members have called to replace unresponsive ones."""
         self._last_seq = 0
+        self._block_retry_ms: int | None = 0
+        """Monotonic time at which to retry the final blocks that could not be applied; None if there are none."""
+        self._may_have_failed = True
+        """Whether a failed step may be on record, from this run or an earlier one."""
         self._mempool_cache: tuple[object, bool] = (None, False)
         self._deadline_cache: tuple[CoopState | None, tuple[int, ...]] = (None, (NEVER_MS, NEVER_MS))
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
@@ -81,7 +90,7 @@ class ConsensusEngine:
 
     def reset_cache(self) -> None:
         """Drop in-memory state after a transaction rollback."""
-        self._rounds = None
+        self._rounds, self._block_retry_ms, self._may_have_failed = None, 0, True
         self._mempool_cache = (None, False)
         self._calls_cache = (None, {})
         self.ballot_counter.reset_cache()
@@ -91,13 +100,63 @@ class ConsensusEngine:
     def advance(self, tx: Transaction) -> ConsensusOutput:
         """Propose, vote and finalize as far as possible. Call after gossip arrives and at `next_deadline_ms`."""
         output = ConsensusOutput()
-        try:
-            while self._step(tx, output):
-                pass
-        except ProtocolError as error:
-            # Other nodes would reject the same statement. Log the error and keep serving the shop.
-            log.error("Consensus cannot proceed on this node: %s", error)
+        membership = self._ingest.membership
+        with isolate(tx) as outcome:
+            self._retry_blocks(tx, output)
+            try:
+                while self._step(tx, output):
+                    pass
+            except ProtocolError as error:  # Other nodes would reject the same statement. Earlier ones stand.
+                self._report_stall(tx, error)
+                return output
+        if outcome.error is not None:
+            self._restore(membership)
+            self._report_stall(tx, outcome.error)
+            return ConsensusOutput()
+        if self._may_have_failed:
+            self._may_have_failed = False
+            tx.jobs.delete(kind=CONSENSUS_JOB.name, key=_STEP_JOB_KEY)
         return output
+
+    def has_unapplied_block(self, tx: Transaction) -> bool:
+        """Return whether a final block waits because applying it raised an unexpected exception."""
+        return tx.jobs.count(kind=BLOCK_JOB.name) > 0
+
+    def _report_stall(self, tx: Transaction, error: Exception) -> None:
+        """Tell the operator that consensus cannot proceed. The shop keeps running, and each call tries again."""
+        self._may_have_failed = True
+        set_aside(tx, CONSENSUS_JOB, _STEP_JOB_KEY, error, self._env.now_ms())
+
+    def _restore(self, membership: CoopMembership | None) -> None:
+        self._ingest.restore((membership, self._ingest.snapshot()[1]))
+        self.reset_cache()
+
+    def _retry_blocks(self, tx: Transaction, output: ConsensusOutput) -> None:
+        if self._block_retry_ms is None or self._env.monotonic_ms() < self._block_retry_ms:
+            return
+        self._block_retry_ms = None
+        for job in reversed(tx.jobs.list_latest(MAX_SET_ASIDE_PER_MEMBER, kind=BLOCK_JOB.name)):
+            with suppress(ProtocolError):  # It has turned out not to be final.
+                output.finalized_count += self.import_certificate(tx, job.payload)
+            tx.jobs.delete(job_id=job.job_id, revision=job.revision)  # unless it has failed again
+
+    def _apply_or_keep(self, tx: Transaction, data: bytes) -> bool:
+        """Apply a certificate, or keep it for retries and return False. Raises ProtocolError if it is invalid."""
+        membership = self._get_membership()
+        with isolate(tx) as outcome:
+            self._finalize(tx, data)
+        if outcome.error is None:
+            return True
+        if self._ingest.membership is not membership:
+            self._restore(membership)
+        if isinstance(outcome.error, ProtocolError):
+            raise outcome.error
+        block = blocks.decode_certificate(data).blocks[0]
+        key, leader = f"{block.slot} {block.block_id.hex()}", block.leader
+        leader = leader if leader in membership.roster.members else self._member_id
+        set_aside(tx, BLOCK_JOB, key, outcome.error, self._env.now_ms(), member_id=leader, payload=data)
+        self._block_retry_ms = self._env.monotonic_ms() + BLOCK_RETRY_INTERVAL_MS
+        return False
 
     def next_deadline_ms(self) -> int | None:
         """Return the monotonic time at which to call `advance` again, or None if no timer is running."""
@@ -134,13 +193,12 @@ class ConsensusEngine:
         new_part = block_validation.trim_certificate(certificate, self._get_membership().roster)
         if new_part is None:
             return False
-        self._finalize(
+        return self._apply_or_keep(
             tx,
             data
             if new_part is certificate
             else blocks.encode_certificate(new_part.blocks, new_part.finals, new_part.calls),
         )
-        return True
 
     def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
         """Sign and store a statement (such as a proposal, ballot or consensus vote) and return it for broadcast.
@@ -194,9 +252,9 @@ class ConsensusEngine:
         for candidate in (old_rounds, rounds):
             data = None if candidate is None else candidate.build_certificate()
             if data is not None:
-                self._finalize(tx, data)
-                output.finalized_count += 1
-                return True
+                is_applied = self._apply_or_keep(tx, data)
+                output.finalized_count += is_applied
+                return is_applied
         if not self._publisher.is_intact or not self._publisher.can_sign(tx, membership):
             return False
         if self._publisher.phase is PublisherPhase.READY:
@@ -297,7 +355,8 @@ class ConsensusEngine:
                 calls=proof,
             )
             self._recovery_rounds.add_statements(
-                [statements.decode_statement(item.data) for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC)]
+                ctx,
+                [statements.decode_statement(item.data) for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC)],
             )
         assert self._recovery_rounds is not None
         self._ingest.reconvened_state = self._recovery_rounds.base_state
@@ -348,9 +407,9 @@ class ConsensusEngine:
         if new_items:
             self._last_seq = new_items[-1].seq
             new_statements = [statements.decode_statement(item.data) for item in new_items]
-            self._rounds.add_statements(new_statements)
+            self._rounds.add_statements(ctx, new_statements)
             if self._recovery_rounds is not None:
-                self._recovery_rounds.add_statements(new_statements)
+                self._recovery_rounds.add_statements(ctx, new_statements)
         return self._rounds
 
     def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
@@ -385,7 +444,8 @@ class ConsensusEngine:
             evidence,
             lambda: chain(self.ballot_counter.iter_count_actions(ctx), self.trustee_service.iter_step_actions(ctx)),
         )
-        return mempool.select_actions(state, chain(candidates, self._get_silent_actions(ctx, rounds)), block_context)
+        candidates = chain(candidates, self._get_silent_actions(ctx, rounds))
+        return mempool.select_actions(state, candidates, block_context, partial(mempool.set_action_aside, ctx))
 
     def _get_silent_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
         """Return the actions that record silent members, unless too many tellers are silent to finalize them."""
@@ -405,6 +465,11 @@ class ConsensusEngine:
     def _can_accept(self, ctx: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
         """Return whether a valid block proposal also agrees with this node's clock, ballots, heartbeats and keys."""
         block = rounds.get_block(block_id)
+        with set_aside_on_error(ctx.tx, block_id, block.leader, ctx.now_ms):
+            return self._agrees_with(ctx, rounds, block)
+        return False
+
+    def _agrees_with(self, ctx: ValidationContext, rounds: ConsensusRounds, block: blocks.Block) -> bool:
         try:
             block_validation.check_block_time(block, ctx.now_ms)
         except ProtocolError:

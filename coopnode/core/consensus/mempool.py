@@ -7,26 +7,39 @@ See protocol/spec/consensus.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from typing import TypeVar
 
+from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, list_withdrawals
+from coopnode.core.isolation import CONSENSUS_JOB, set_aside_on_error
+from coopnode.core.jobs import set_aside
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import actions, statements
 from coopnode.protocol.governance.actions import Action, procedure
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
+from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_BLOCK_ACTIONS, MAX_STATEMENT_BYTES
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage.database import is_storage_failure
 
+T = TypeVar("T")
 MAX_ACTIONS_BYTES = MAX_STATEMENT_BYTES - 1_024
 """Space for actions in a block; the rest is reserved for its other fields."""
 
 
-def select_actions(state: CoopState, candidates: Iterable[Action], block_context: BlockContext) -> list[Action]:
+def select_actions(
+    state: CoopState,
+    candidates: Iterable[Action],
+    block_context: BlockContext,
+    on_error: Callable[[Action, Exception], None] = lambda *_: None,
+) -> list[Action]:
     """Return the candidate actions that are valid in sequence and fit in one block.
 
-    `state` must already have the new block's number (slot) and time.
+    `state` must already have the new block's number (slot) and time. `on_error` is told of each action that is
+    skipped because of an unexpected exception.
     """
     selected: list[Action] = []
     remaining_bytes = MAX_ACTIONS_BYTES
@@ -38,12 +51,37 @@ def select_actions(state: CoopState, candidates: Iterable[Action], block_context
             after = actions.apply_actions([action], state, block_context)
         except ProtocolError:
             continue
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            on_error(action, error)
+            continue
         if action["kind"] == "attest" and after.attested == state.attested:
             continue  # Already included in a block that is not finalized yet.
         state = after
         selected.append(action)
         remaining_bytes -= size
     return selected
+
+
+def set_action_aside(ctx: ValidationContext, action: Action, error: Exception) -> None:
+    """Report a failing action under the author of the statement that it carries, if any."""
+    statement = next((action[name] for name in ("statement", "proposal", "invitation", "first") if name in action), b"")
+    statement = action.get("attestations", [statement])[0]
+    item_id = get_object_id(statement) if statement else action.get("poll", b"")
+    author = ctx.tx.gossip_items.get_member_id(item_id) or action.get("member", b"")
+    set_aside(ctx.tx, CONSENSUS_JOB, f"{action['kind']} {item_id.hex()}", error, ctx.now_ms, member_id=author)
+
+
+def for_each_poll(
+    ctx: ValidationContext, polls: Iterable[PollState], work: Callable[[PollState], Iterable[T]]
+) -> Iterator[T]:
+    """Yield the results of *work* for each poll. A poll for which it raises is reported and delays no other."""
+    for poll in polls:
+        results: list[T] = []
+        with set_aside_on_error(ctx.tx, poll.poll_id, poll.proposal.member_id, ctx.now_ms):
+            results = list(work(poll))
+        yield from results
 
 
 def iter_candidate_actions(

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import logging
 
+from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.isolation import set_aside_on_error
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import block_validation, blocks
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
@@ -71,7 +73,7 @@ class ConsensusRounds:
         """Return the co-op state that a known block proposal would produce."""
         return self._states[block_id]
 
-    def add_statements(self, new_statements: list[SignedStatement]) -> None:
+    def add_statements(self, ctx: ValidationContext, new_statements: list[SignedStatement]) -> None:
         """Add block proposals and votes of the current set of tellers in any order, and retry deferred ones."""
         relevant = [
             statement
@@ -80,7 +82,7 @@ class ConsensusRounds:
         ]
         pending = [*self._deferred, *relevant]
         while True:
-            self._deferred = [statement for statement in pending if not self._add_statement(statement)]
+            self._deferred = [statement for statement in pending if not self._add_or_discard(ctx, statement)]
             if len(self._deferred) == len(pending):
                 return
             pending = self._deferred
@@ -107,6 +109,11 @@ class ConsensusRounds:
             (self._vote_statements[first], self._vote_statements[second]) for first, second in self.simplex.evidence
         ]
         return [tuple(sorted(pair, key=lambda statement: statement.statement_id)) for pair in pairs]  # type: ignore[misc]
+
+    def _add_or_discard(self, ctx: ValidationContext, statement: SignedStatement) -> bool:
+        with set_aside_on_error(ctx.tx, statement.statement_id, statement.member_id, ctx.now_ms):
+            return self._add_statement(statement)
+        return True
 
     def _add_statement(self, statement: SignedStatement) -> bool:
         """Process a block proposal or vote. Return False if it must be retried later."""

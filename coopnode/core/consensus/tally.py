@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
+from coopnode.core.consensus.mempool import for_each_poll
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_timeliness, statements
@@ -85,31 +87,31 @@ class BallotCounter:
 
         Also republishes the ballots that are missing from other tellers' lists.
         """
-        items: list[GossipItem] = []
-        for poll in self._get_due_polls(ctx):
-            ballot_box = self._load_ballot_box(ctx, poll)
-            own_list = ballot_box.lists.get(own_id)
-            # A restored database may lack ballots from its own list. Other tellers exhibit whatever the new list omits.
-            if own_list is None or ballot_timeliness.find_missing_ballots(own_list, ballot_box.ballot_refs):
-                # If our earlier list is no longer complete, its base list has changed and may change again, so use no
-                # base.
-                bases = (
-                    ()
-                    if any(statement.member_id == own_id for statement in ballot_box.list_statements)
-                    else ballot_box.lists.values()
-                )
-                items.extend(self._publish_list(ctx, poll, ballot_box, bases))
-                continue
-            others = [
-                set(ballot_list.ids)
-                for teller, ballot_list in ballot_box.lists.items()
-                if teller != own_id and ballot_list != own_list
-            ]
-            unlisted_ids = {
-                ballot_id for ballot_id in own_list.ids for other in others if ballot_id not in other
-            } - ballot_box.exhibited_ids
-            items.extend(self._publish_exhibits(ctx, poll, ballot_box, sorted(unlisted_ids)))
-        return items
+        return list(for_each_poll(ctx, self._get_due_polls(ctx), partial(self._publish_for_poll, ctx, own_id)))
+
+    def _publish_for_poll(self, ctx: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
+        ballot_box = self._load_ballot_box(ctx, poll)
+        own_list = ballot_box.lists.get(own_id)
+        # A restored database may lack ballots from its own list. Other tellers exhibit whatever the new list omits.
+        if own_list is None or ballot_timeliness.find_missing_ballots(own_list, ballot_box.ballot_refs):
+            # If our earlier list is no longer complete, its base list has changed and may change again, so use no
+            # base.
+            bases = (
+                ()
+                if any(statement.member_id == own_id for statement in ballot_box.list_statements)
+                else ballot_box.lists.values()
+            )
+            yield from self._publish_list(ctx, poll, ballot_box, bases)
+            return
+        others = [
+            set(ballot_list.ids)
+            for teller, ballot_list in ballot_box.lists.items()
+            if teller != own_id and ballot_list != own_list
+        ]
+        unlisted_ids = {
+            ballot_id for ballot_id in own_list.ids for other in others if ballot_id not in other
+        } - ballot_box.exhibited_ids
+        yield from self._publish_exhibits(ctx, poll, ballot_box, sorted(unlisted_ids))
 
     def iter_count_actions(self, ctx: ValidationContext) -> Iterator[Action]:
         """Yield the result to put in a block for each poll that is due to be counted.
@@ -117,23 +119,23 @@ class BallotCounter:
         A poll is skipped until this node has the lists of on-time ballots from a quorum of tellers, and every ballot on
         them. Tellers that changed their list are ignored where possible, so that they cannot stall agreement.
         """
+        return for_each_poll(ctx, self._get_due_polls(ctx), partial(self._count_poll, ctx))
+
+    def _count_poll(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
         needed = quorum_size(len(ctx.roster.tellers))
-        for poll in self._get_due_polls(ctx):
-            ballot_box = self._load_ballot_box(ctx, poll)
-            lists = {
-                teller: ballot_list
-                for teller, ballot_list in ballot_box.lists.items()
-                if not ballot_timeliness.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
-            }
-            versions = {
-                (statement.member_id, statement.fields["list_hash"]) for statement in ballot_box.list_statements
-            }
-            version_counts = Counter(teller for teller, _ in versions)
-            stable_lists = {teller: ballot_list for teller, ballot_list in lists.items() if version_counts[teller] == 1}
-            if len(stable_lists) >= needed:
-                lists = stable_lists
-            if len(lists) >= needed:
-                yield self._build_count_action(ctx, poll, ballot_box, lists)
+        ballot_box = self._load_ballot_box(ctx, poll)
+        lists = {
+            teller: ballot_list
+            for teller, ballot_list in ballot_box.lists.items()
+            if not ballot_timeliness.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
+        }
+        versions = {(statement.member_id, statement.fields["list_hash"]) for statement in ballot_box.list_statements}
+        version_counts = Counter(teller for teller, _ in versions)
+        stable_lists = {teller: ballot_list for teller, ballot_list in lists.items() if version_counts[teller] == 1}
+        if len(stable_lists) >= needed:
+            lists = stable_lists
+        if len(lists) >= needed:
+            yield self._build_count_action(ctx, poll, ballot_box, lists)
 
     def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
         """Return whether a block's poll result follows from the ballot lists of a quorum of tellers, as stored here."""

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
 from coopnode.common.parallel import check_in_parallel
 from coopnode.core.consensus import trustee_secrets
+from coopnode.core.consensus.mempool import for_each_poll
 from coopnode.core.consensus.tally import PublishStatement
 from coopnode.core.consensus.trustee_secrets import TrusteeSecret
 from coopnode.core.ingest.statement_rules import ValidationContext
@@ -132,17 +134,19 @@ class TrusteeService:
 
     def publish_messages(self, ctx: ValidationContext, own_id: bytes) -> Iterator[GossipItem]:
         """Publish the message that each waiting poll needs from this member, as far as it can be made yet."""
-        for poll in list_waiting_polls(ctx.roster):
-            secret = poll.require_secret()
-            if own_id not in list_participants(secret, ctx.roster) or own_id in self._board.get_messages(ctx.tx, poll):
-                continue
-            if secret.step is SecretStep.DECRYPT and secret.deadline_ms <= ctx.now_ms:
-                continue  # A block that this node lacks may have voided the vote, whose totals must stay secret.
-            step = self._board.load_step(ctx.tx, poll, ctx.roster)
-            data = None if step is None else self.make_message(ctx.tx, step, own_id)
-            if data is not None:
-                fields = {"poll": poll.poll_id, "attempt": secret.attempt, "step": secret.step.value, "data": data}
-                yield self._publish(ctx.tx, TRUSTEE, fields)
+        return for_each_poll(ctx, list_waiting_polls(ctx.roster), partial(self._publish_for_poll, ctx, own_id))
+
+    def _publish_for_poll(self, ctx: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
+        secret = poll.require_secret()
+        if own_id not in list_participants(secret, ctx.roster) or own_id in self._board.get_messages(ctx.tx, poll):
+            return
+        if secret.step is SecretStep.DECRYPT and secret.deadline_ms <= ctx.now_ms:
+            return  # A block that this node lacks may have voided the vote, whose totals must stay secret.
+        step = self._board.load_step(ctx.tx, poll, ctx.roster)
+        data = None if step is None else self.make_message(ctx.tx, step, own_id)
+        if data is not None:
+            fields = {"poll": poll.poll_id, "attempt": secret.attempt, "step": secret.step.value, "data": data}
+            yield self._publish(ctx.tx, TRUSTEE, fields)
 
     def make_message(self, tx: Transaction, step: TrusteeStep, own_id: bytes) -> bytes | None:
         """Return this trustee's data for a step and store its secrets, or None if secrets or ballots are missing."""
@@ -161,18 +165,20 @@ class TrusteeService:
 
     def iter_step_actions(self, ctx: ValidationContext) -> Iterator[Action]:
         """Yield an action for each step that the next block can end."""
-        for poll in list_waiting_polls(ctx.roster):
-            step = self._board.load_step(ctx.tx, poll, ctx.roster)
-            if step is None:
-                continue
-            messages = self._board.get_messages(ctx.tx, poll)
-            try:
-                action = step.build_action(messages, is_overdue=step.secret.deadline_ms <= ctx.now_ms)
-            except ProtocolError as error:  # Takes a false count and a threshold of lying trustees.
-                log.error("Cannot decrypt poll %s: %s", poll.poll_id.hex()[:8], error)
-                continue
-            if action is not None:
-                yield action
+        return for_each_poll(ctx, list_waiting_polls(ctx.roster), partial(self._end_step, ctx))
+
+    def _end_step(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
+        step = self._board.load_step(ctx.tx, poll, ctx.roster)
+        if step is None:
+            return
+        messages = self._board.get_messages(ctx.tx, poll)
+        try:
+            action = step.build_action(messages, is_overdue=step.secret.deadline_ms <= ctx.now_ms)
+        except ProtocolError as error:  # Takes a false count and a threshold of lying trustees.
+            log.error("Cannot decrypt poll %s: %s", poll.poll_id.hex()[:8], error)
+            return
+        if action is not None:
+            yield action
 
     def can_accept(self, ctx: ValidationContext, action: Action) -> bool:
         """Return whether a proposed action is right, and gives up on no trustee whose message this node holds."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 
@@ -19,6 +20,8 @@ from coopnode.core import local_coop_state as core_membership
 from coopnode.core.ingest import statement_rules
 from coopnode.core.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.core.ingest.stats import IngestStats
+from coopnode.core.isolation import GOSSIP_JOB, isolate
+from coopnode.core.jobs import set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
@@ -119,6 +122,34 @@ class IngestPipeline:
         self._record_stats(kind, result)
         return result
 
+    def ingest_received(self, tx: Transaction, kind: ItemKind, data: bytes, *, is_retry: bool = False) -> IngestResult:
+        """Like `ingest`, but set an item aside if it raises. It is then rejected without a reason, blaming no peer."""
+        membership = self.membership
+        with isolate(tx) as outcome:
+            result = self.ingest_uncounted(tx, kind, data)
+        if outcome.error is not None:
+            self.membership, self._vote_limiter = membership, None
+            key, author = f"{kind.value} {get_object_id(data).hex()}", self._find_author(tx, kind, data)
+            set_aside(tx, GOSSIP_JOB, key, outcome.error, self._now_ms(), member_id=author, payload=data)
+            tx.meta.set_int(DEFERRED_KEY, 1)  # fetch it again after a restart, even if its job is discarded
+            result = IngestResult(IngestStatus.REJECTED, detail="internal error")
+        if not is_retry or result.status is not IngestStatus.DEFERRED:  # a deferral was already counted on arrival
+            self._record_stats(kind, result)
+        return result
+
+    def _find_author(self, tx: Transaction, kind: ItemKind, data: bytes) -> bytes:
+        """Return the member that an item names as its author, or b"" for a stranger or if it cannot be read."""
+        with suppress(Exception):
+            if kind is ItemKind.HEAD:
+                author = catalog_head.decode_head(data).stream.member_id
+            elif kind is ItemKind.STATEMENT:
+                author = statements.decode_statement(data).member_id
+            else:
+                author = self._get_member_id(tx, identity.decode_identity_statement(data)) or b""
+            if author in self._require_membership().roster.members:
+                return author
+        return b""
+
     def _record_stats(self, kind: ItemKind, result: IngestResult) -> None:
         new_head = result.head if result.status is IngestStatus.ACCEPTED else None
         self.stats.record(kind, result.status.value, result.reason, new_head, self._now_ms())
@@ -156,12 +187,7 @@ class IngestPipeline:
         self._last_retry_ms, self._last_retry_membership, self._has_new_dependency = now_ms, self.membership, False
         deferred = list(self._deferred.items())
         self._deferred.clear()
-        results = []
-        for (kind, _), data in deferred:
-            results.append(self.ingest_uncounted(tx, kind, data))
-            if results[-1].status is not IngestStatus.DEFERRED:  # a deferral was already counted on arrival
-                self._record_stats(kind, results[-1])
-        return results
+        return [self.ingest_received(tx, kind, data, is_retry=True) for (kind, _), data in deferred]
 
     def snapshot(self) -> tuple[CoopMembership | None, OrderedDict[tuple[ItemKind, bytes], bytes]]:
         """Return a copy of the in-memory state, for `restore` if the transaction fails."""

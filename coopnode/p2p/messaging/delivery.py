@@ -9,11 +9,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import contain_errors, idle, waiting
 from coopnode.p2p.messaging import outbox, recovery
@@ -21,13 +23,14 @@ from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, 
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
-from coopnode.p2p.messaging.send_receive import DeliveryResult, MessageBox
+from coopnode.p2p.messaging.send_receive import INBOX_JOB, DeliveryResult, MessageBox
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.protocol.catalog.records import GROUP_BUY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
-from coopnode.storage import StorageError, Transaction
+from coopnode.storage import Transaction
+from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.peers import PeerAddressRow
 
 P = ParamSpec("P")
@@ -166,8 +169,8 @@ class MessageDeliveryService:
         if self._next_due_ms is None or 0 < self._next_due_ms - context.env.now_ms() <= MAX_BACKOFF_MS:
             return  # a delay beyond the maximum backoff means that the clock was set back, and is not honored
         batches = await self._host.read(outbox.build_due_batches, context, frozenset(self._deliveries))
-        if postponed := [entry for batch in batches for entry in batch.postponed]:
-            await self._host.write_without_sync(lambda tx: tx.messages.reschedule(postponed))
+        if any(batch.postponed for batch in batches):
+            await self._host.write_without_sync(lambda tx: outbox.record_postponed(tx, context, batches))
         for batch in batches:
             if batch.envelopes:
                 self._deliveries[batch.member_id] = asyncio.create_task(
@@ -286,10 +289,9 @@ class MessageDeliveryService:
         """Durably store incoming messages and return a result for each. On a database error, nothing is stored."""
         try:
             return await self._receive_batch(envelopes, from_relay=from_relay)
-        except StorageError:
-            raise
-        except Exception:  # one failing envelope must not block the others
-            log.exception("Failed to receive a batch of messages; retrying individually")
+        except Exception as error:  # one failing envelope must not block the others
+            if is_storage_failure(error):
+                raise
         return [await self._receive_single(envelope, from_relay=from_relay) for envelope in envelopes]
 
     async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[DeliveryResult]:
@@ -304,11 +306,19 @@ class MessageDeliveryService:
     async def _receive_single(self, envelope: bytes, *, from_relay: bool) -> DeliveryResult:
         try:
             return (await self._receive_batch([envelope], from_relay=from_relay))[0]
-        except StorageError:
-            raise
-        except Exception:
-            log.exception("Failed to receive a message")
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            await self._host.write_without_sync(partial(_set_envelope_aside, self._host.context, envelope, error))
             return STATUS_FAILED, b"internal error on the receiving node; its operator can find the cause in the log"
+
+
+def _set_envelope_aside(context: NodeContext, data: bytes, error: Exception, tx: Transaction) -> None:
+    key, sender = "", b""
+    with suppress(Exception):  # decoding may be what failed
+        packet = messaging_envelopes.decode_packet(data)
+        key, sender = packet.fields["message_id"].hex(), packet.member_id
+    set_aside(tx, INBOX_JOB, key, error, context.env.now_ms(), member_id=sender)
 
 
 def run_message_maintenance(
@@ -323,8 +333,9 @@ def run_message_maintenance(
         mailbox.post_commit.merge(recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx)))
     # Group buys are the only work of the handlers that leaves no row in a feature's table.
     if MESSAGE_HANDLERS.is_loaded or tx.meta.has_feature_data() or own_records.get_own_records(tx, context, GROUP_BUY):
-        for handler in MESSAGE_HANDLERS.load().values():
-            handler.process_pending(mailbox)
+        for kind, handler in MESSAGE_HANDLERS.load().items():
+            with mailbox.isolate(kind):
+                handler.process_pending(mailbox)
     mailbox.run_timers()
     return mailbox.post_commit
 

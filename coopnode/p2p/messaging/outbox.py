@@ -10,14 +10,17 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import set_aside
 from coopnode.p2p.messaging import receipts
 from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses
+from coopnode.p2p.messaging.send_receive import OUTBOX_JOB
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import RECEIVED, STORED
 from coopnode.storage import Transaction
+from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 from coopnode.storage.tables.peers import PeerAddressRow
 
@@ -48,6 +51,8 @@ class DeliveryBatch:
     envelopes: tuple[OutgoingEnvelope, ...]
     postponed: tuple[OutboxEntry, ...] = ()
     """Entries that cannot be sent now, rescheduled with the reason."""
+    errors: tuple[tuple[bytes, Exception], ...] = ()
+    """The message IDs of the postponed entries that raised an unexpected exception, with that exception."""
 
 
 def build_due_batches(tx: Transaction, context: NodeContext, busy: Collection[bytes]) -> list[DeliveryBatch]:
@@ -69,12 +74,19 @@ def _build_batch(
     contact = get_contact(tx, member_id)
     envelopes: list[OutgoingEnvelope] = []
     postponed: list[OutboxEntry] = []
+    errors: list[tuple[bytes, Exception]] = []
     remaining_bytes = MAX_PACKET_BATCH_BYTES - 16 * MAX_BATCH_PACKETS
     for entry in entries:
         try:
             data = entry.receipt or _encrypt_message(tx, context, entry, contact)
         except ProtocolError as rejection:
             postponed.append(apply_backoff(entry, context.env.now_ms(), rejection.detail))
+            continue
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            postponed.append(apply_backoff(entry, context.env.now_ms(), type(error).__name__))
+            errors.append((entry.message_id, error))
             continue
         remaining_bytes -= len(data)
         if remaining_bytes < 0 and envelopes:
@@ -91,6 +103,7 @@ def _build_batch(
         tuple((relay_id, tuple(get_member_addresses(tx, relay_id))) for relay_id in relays),
         tuple(envelopes),
         tuple(postponed),
+        tuple(errors),
     )
 
 
@@ -124,6 +137,14 @@ def _encrypt_message(
 # Delivery results
 
 
+def record_postponed(tx: Transaction, context: NodeContext, batches: Iterable[DeliveryBatch]) -> None:
+    """Reschedule the messages that could not be encrypted, and report those that failed unexpectedly."""
+    for batch in batches:
+        tx.messages.reschedule(batch.postponed)
+        for message_id, error in batch.errors:
+            set_aside(tx, OUTBOX_JOB, message_id.hex(), error, context.env.now_ms(), member_id=batch.member_id)
+
+
 def record_delivery_results(
     tx: Transaction, context: NodeContext, batch: DeliveryBatch, results: Sequence[tuple[str, bytes]]
 ) -> None:
@@ -145,6 +166,8 @@ def record_delivery_results(
                     membership, data, entry.message_id, sender=entry.member_id, to=context.member_id
                 )
             tx.messages.mark_delivered(entry.message_id, entry.member_id, None if entry.receipt is not None else data)
+            if entry.attempts:
+                tx.jobs.delete(kind=OUTBOX_JOB.name, key=entry.message_id.hex())
         except ProtocolError as rejection:
             retries.append(apply_backoff(entry, now_ms, rejection.detail))
     _save_retries(tx, retries)

@@ -10,13 +10,16 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
@@ -29,6 +32,7 @@ from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import ENVELOPE, RECEIPT, RECEIVED, STORED, MessagePacket
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.messages import MAX_INT64
 
 log = logging.getLogger(__name__)
@@ -36,6 +40,7 @@ DeliveryResult = tuple[str, bytes]
 RECOVERY_GRACE_MS = 30 * 1000
 """After a restore, automatic replies pause for this long so that lost messages can be recovered first."""
 MAX_CACHED_MESSAGE_BYTES = 4_096
+THREAD_RETRY_MS = 600_000
 MAX_TIMERS_PER_RUN = 200
 """Keeps the write transaction short. The rest waits for the next run."""
 
@@ -170,7 +175,26 @@ class MessageBox:
         for thread_id, kind in self.tx.messages.list_due_timers(self.context.env.now_ms(), MAX_TIMERS_PER_RUN):
             self.tx.messages.set_timer(thread_id, kind, None)
             if not self.tx.messages.is_thread_deleted(thread_id):
-                self.dispatch(kind, thread_id)
+                with self.isolate(kind, thread_id):
+                    self.dispatch(kind, thread_id)
+
+    @contextmanager
+    def isolate(self, kind: str, thread_id: bytes = b"") -> Iterator[None]:
+        """Undo background work on one thread, or a handler's periodic work, if it raises, and set it aside."""
+        earlier, self.post_commit = self.post_commit, PostCommit()
+        with self.context.isolate(self.tx) as outcome:
+            yield
+            earlier.merge(self.post_commit)
+        self.post_commit, key = earlier, f"{kind} {thread_id.hex()}".strip()
+        if outcome.error is None:
+            self.tx.jobs.delete(kind=THREAD_JOB.name, key=key)
+            return
+        authors = set(map(get_party_member_id, self.load_thread(thread_id).by_author)) - {self.context.member_id}
+        set_aside(
+            self.tx, THREAD_JOB, key, outcome.error, self.context.env.now_ms(), member_id=min(authors, default=b"")
+        )
+        if thread_id:  # The job can be discarded, but an order must not stay unhandled.
+            self.tx.messages.set_timer(thread_id, kind, self.context.env.now_ms() + THREAD_RETRY_MS)
 
     def _run_handlers(self) -> None:
         if self._is_processing:
@@ -222,6 +246,7 @@ class MessageBox:
         if envelope.kind != ENVELOPE:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
         self._receive_message(envelope, membership)
+        self.tx.jobs.delete(kind=INBOX_JOB.name, key=envelope.fields["message_id"].hex())
         receipt = receipts.sign_receipt(
             self.tx, self.context, envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms()
         )
@@ -401,3 +426,24 @@ def require_can_send(context: NodeContext) -> None:
         context.require_member()
     if context.publisher.is_awaiting_key_vote(context.require_membership()):
         raise NodeError("The members have not approved your new key yet. Run `coopnode key show` for the next steps.")
+
+
+def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+    mailbox, (kind, _, thread) = MessageBox(tx, context), job.key.partition(" ")
+    if not thread:
+        MESSAGE_HANDLERS.load()[kind].process_pending(mailbox)
+    elif not tx.messages.is_thread_deleted(bytes.fromhex(thread)):
+        mailbox.dispatch(kind, bytes.fromhex(thread))
+    return mailbox.post_commit
+
+
+def _send_again(tx: Transaction, _: NodeContext, job: JobRow) -> PostCommit:
+    tx.messages.retry_now(job.member_id)
+    return PostCommit(has_outgoing_messages=True)
+
+
+INBOX_JOB = JobKind("inbox", Message("Receive a message (its sender tries again)"))
+"""The message is neither stored nor acknowledged, so its sender keeps it."""
+OUTBOX_JOB = JobKind("outbox", Message("Send a message to a member"), in_transaction(_send_again))
+THREAD_JOB = JobKind("thread", Message("Process stored messages"), in_transaction(_handle_again))
+JOB_KINDS = (INBOX_JOB, OUTBOX_JOB, THREAD_JOB)

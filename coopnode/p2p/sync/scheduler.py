@@ -16,8 +16,10 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
+from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core.context import NodeContext
+from coopnode.core.jobs import JobKind, set_aside
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.sync import deltas, partial_deltas
 from coopnode.p2p.sync import trie_sync as sync_trie_sync
@@ -33,6 +35,7 @@ from coopnode.protocol.p2p import catalog_sync
 from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.messages import DeltaResponse, PeerRequest, PeerResponse, TrieResponse
 from coopnode.storage import Transaction
+from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.catalogs import StreamState
 
 P = ParamSpec("P")
@@ -49,6 +52,8 @@ HEDGE_DELAY_S = 1.0
 """If a peer has not responded within this time, the request is also sent to the next peer."""
 LOG_THRESHOLD_RECORDS = 1_000
 """Syncs of catalogs with at least this many records are logged."""
+SYNC_JOB = JobKind("sync", Message("Download a catalog (tried again automatically)"))
+JOB_KINDS = (SYNC_JOB,)
 
 
 class SyncHost(sync_trie_sync.TrieSyncHost, Protocol):
@@ -158,7 +163,7 @@ class SyncScheduler:
     # Syncing one stream
 
     def _start_task(self, stream: StreamId) -> None:
-        task = asyncio.create_task(self._sync_stream(stream), name=f"pull {stream.member_id.hex()[:8]}")
+        task = asyncio.create_task(self._sync_or_set_aside(stream), name=f"pull {stream.member_id.hex()[:8]}")
         self._tasks[stream] = task
         task.add_done_callback(lambda done: self._on_task_done(stream, done))
 
@@ -171,6 +176,17 @@ class SyncScheduler:
             self._jobs.pop(stream, None)
         elif stream in self._jobs:
             self._start_task(stream)  # scheduled again between the task's end and this callback
+
+    async def _sync_or_set_aside(self, stream: StreamId) -> None:
+        """Sync a catalog and report any failure. The next catch-up with a peer schedules it again."""
+        try:
+            await self._sync_stream(stream)
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            self._jobs.pop(stream, None)
+            now_ms = self._host.context.env.now_ms()
+            await self._host.write(set_aside, SYNC_JOB, _get_job_key(stream), error, now_ms, member_id=stream.member_id)
 
     async def _sync_stream(self, stream: StreamId) -> None:
         """Sync one catalog, retrying over all available peers with exponential backoff between rounds."""
@@ -450,11 +466,16 @@ def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[i
 
 def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[StreamState, bool, bool]:
     """Return our stored state of a catalog, whether it is at version *head*, and whether we hold all its records."""
+    tx.jobs.delete(kind=SYNC_JOB.name, key=_get_job_key(head.stream))  # a new attempt begins
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     is_full_replica = (
         not stream_state.remote_summaries and get_wanted_collections(tx, scope, head) is accept_all_collections
     )
     return stream_state, is_in_sync(tx, scope, head), is_full_replica
+
+
+def _get_job_key(stream: StreamId) -> str:
+    return f"{stream.member_id.hex()} {stream.number}"
 
 
 def _can_use_deltas(current: SignedHead, head: SignedHead) -> bool:

@@ -255,7 +255,8 @@ def run_order_tasks(mailbox: MessageBox) -> None:
             authors = {get_party_member_id(message.author) for message in messages}
             for member_id in authors - {mailbox.context.member_id} or authors:
                 mailbox.context.publisher.report_data_loss(mailbox.tx, member_id)
-        handle_order_thread(mailbox, deferred.thread_id)
+        with mailbox.isolate(events.ORDER_MESSAGE_KIND, deferred.thread_id):
+            handle_order_thread(mailbox, deferred.thread_id)
 
 
 def should_resend(message: DirectMessage) -> bool:

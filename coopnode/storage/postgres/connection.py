@@ -94,7 +94,7 @@ class PostgresConnection:
             if sql.startswith("SELECT /* many */"):
                 return self._iter_rows(translate_sql(sql), values)
             result = self._get_driver().execute(translate_sql(sql), values)
-        if not sql.startswith("SELECT"):
+        if not sql.startswith(("SELECT", "SAVEPOINT", "RELEASE", "ROLLBACK")):
             self.total_changes += result.rowcount
         return result
 

@@ -91,7 +91,8 @@ class HonestNode:
             listing_record(sku, title, **{"price_minor": 350, "currency": "EUR", **fields}),
             stock_record(sku, updated_at_ms=self.coop.clock.now_ms(), quantity_milli=1_000_000),
         ]
-        await self.node.run_action(lambda tx: (tx.pending_edits.add(rows), self.node.context.publish(tx)))
+        await self.node.write(lambda tx: tx.pending_edits.add(rows))
+        await self.node.run_action(lambda tx: (None, self.node.context.publish(tx)))
 
         async def is_found() -> bool:
             response = await self.http.get("/api/v1/products", params={"q": title})
@@ -174,7 +175,7 @@ async def serve_founder(coop: LocalCoop, **settings: Any) -> AsyncIterator[Hones
     """Run the first member of an existing co-op. Its database is closed on exit."""
     loop, mail, context = asyncio.get_running_loop(), MailSink(), coop.shops[0].context
     mail_server = await loop.create_server(lambda: SMTP(mail, hostname="localhost", loop=loop), "127.0.0.1", 0)
-    defaults = {
+    defaults: dict[str, Any] = {
         "host": "127.0.0.1",
         "port": 0,
         "port_mapping": "off",
@@ -184,7 +185,7 @@ async def serve_founder(coop: LocalCoop, **settings: Any) -> AsyncIterator[Hones
         "guest_checkouts_per_hour": 100_000,  # All clients share one address here.
     }
     context.config = replace(context.config, **defaults | settings)
-    ready: asyncio.Future[NodeRuntime] = loop.create_future()
+    ready: asyncio.Future[Any] = loop.create_future()
     serving = asyncio.create_task(serve(context, on_ready=ready.set_result))
     try:
         await asyncio.wait([ready, serving], return_when=asyncio.FIRST_COMPLETED)

@@ -56,7 +56,7 @@ class FakeTransport:
         if context.membership is None:
             return 0
         batches = context.database.read(outbox.build_due_batches, context, ())
-        context.write(lambda tx: tx.messages.reschedule([waiting for batch in batches for waiting in batch.postponed]))
+        context.write(outbox.record_postponed, context, batches)
         for batch in batches:
             if batch.envelopes:
                 self._deliver_batch(name, context, batch)

@@ -1,0 +1,76 @@
+"""Keeps one failing item from undoing the transaction that it shares with others, and the jobs that result."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.core.jobs import JobKind, in_transaction, set_aside
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.database import is_storage_failure
+from coopnode.storage.tables.jobs import JobRow
+
+if TYPE_CHECKING:
+    from coopnode.core.context import NodeContext
+    from coopnode.core.post_commit import PostCommit
+
+
+@dataclass(slots=True)
+class ItemOutcome:
+    """Holds the exception that ended an `isolate` block, if any."""
+
+    error: Exception | None = None
+
+
+@contextmanager
+def isolate(tx: Transaction) -> Iterator[ItemOutcome]:
+    """Undo the block's writes if it raises, and suppress the exception unless the database itself is failing.
+
+    The caller must then restore its in-memory state and report the error.
+    """
+    outcome = ItemOutcome()
+    tx.begin_savepoint()
+    try:
+        yield outcome
+    except Exception as error:
+        if is_storage_failure(error):
+            raise
+        outcome.error = error
+    tx.end_savepoint(roll_back=outcome.error is not None)
+
+
+@contextmanager
+def set_aside_on_error(tx: Transaction, item_id: bytes, member_id: bytes, now_ms: int) -> Iterator[None]:
+    """Isolate the work of consensus on one message or poll, and report it under its author if it fails."""
+    with isolate(tx) as outcome:
+        yield
+    if outcome.error is not None:
+        set_aside(tx, CONSENSUS_JOB, item_id.hex(), outcome.error, now_ms, member_id=member_id)
+
+
+def _ingest_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+    return context.ingest_items(tx, [(ItemKind(job.key.partition(" ")[0]), job.payload)])[1]
+
+
+def _restart_consensus(tx: Transaction, context: NodeContext, _: JobRow) -> PostCommit:
+    context.consensus.reset_cache()
+    return context.process_pending(tx)
+
+
+def _import_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+    return context.import_blocks(tx, [job.payload], [])[0]
+
+
+def _refuse_discard(*_: object) -> None:
+    raise NodeError("A final block cannot be discarded. Upgrade coopnode, or report the error in the node's log.")
+
+
+GOSSIP_JOB = JobKind("gossip", Message("Store an update from a member"), in_transaction(_ingest_again))
+CONSENSUS_JOB = JobKind("consensus", Message("Agree on the next block"), in_transaction(_restart_consensus))
+BLOCK_JOB = JobKind("block", Message("Apply a final block"), in_transaction(_import_again), discard=_refuse_discard)
+JOB_KINDS = (GOSSIP_JOB, CONSENSUS_JOB, BLOCK_JOB)
