@@ -52,6 +52,7 @@ def look_up_barcode(
         for listing in listings
         if listing is not None and (listing.get("gtin") or "").lstrip("0") == digits.lstrip("0")
     ]
+    matches = list({listing["member"]: listing for listing in matches}.values())  # one vote per seller
     fields = {
         name: value
         for name in SUGGESTED_FIELDS

@@ -262,6 +262,7 @@ class SearchService:
             ranking_context,
             hidden=exclusions.hidden.union(excluded),
             hidden_listings=exclusions.hidden_listings,
+            own_seller=self._context.member_id.hex(),
             is_in_stock=self._indexer.stock.is_in_stock,
             get_listing=partial(_get_listing, tx),
         )

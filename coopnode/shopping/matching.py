@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
+from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.shopping import food_measures, pack_counts, recipe_lines
@@ -89,7 +90,7 @@ class ShoppingListMatcher:
         ]
         products = [
             self._add_other_offers(tx, catalog, required, readings, product, filters)
-            for product in _select_products(product_line, required, scored)[:MAX_PRODUCTS]
+            for product in _shorten(_select_products(product_line, required, scored))
         ]
         numbers = {product.number for product in products}
         for number in preference.only - numbers:  # Chosen under other words, or ranked too low to be retrieved.
@@ -183,8 +184,20 @@ class ShoppingListMatcher:
         )  # All prices are on request.
         if len(offers) <= MAX_CHEAPEST_OFFERS + MAX_NEAREST_OFFERS:
             return offers
+        offers = tuple(share_first_page(offers, MAX_CHEAPEST_OFFERS, lambda offer: offer.member_id))
         near = sorted(offers[MAX_CHEAPEST_OFFERS:], key=lambda offer: offer.distance_m or 0)
         return (*offers[:MAX_CHEAPEST_OFFERS], *near[:MAX_NEAREST_OFFERS])
+
+
+def _shorten(products: Sequence[MatchedProduct]) -> list[MatchedProduct]:
+    """Return the products to show for a line. A seller with many makes room for others' that fit the line too."""
+    fitting = [
+        product
+        for product in products[MAX_PRODUCTS:]
+        if product.is_acceptable or MatchReason.GOOD_MATCH in product.reasons
+    ]
+    ranked = [*products[:MAX_PRODUCTS], *fitting]
+    return share_first_page(ranked, MAX_PRODUCTS, lambda product: product.best_offer.listing["member"])[:MAX_PRODUCTS]
 
 
 def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, Json]]) -> list[ScoredCandidate]:

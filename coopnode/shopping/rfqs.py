@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.seller_share import share_first_page
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -23,6 +24,7 @@ from coopnode.storage import Transaction
 PIECES = "C62"
 HELP_REQUEST, HELP_OFFER = "help", "offer"
 """Kinds for requesting and offering help. Any other record requests goods or services."""
+_FIRST_PAGE_SIZE = 20
 _MAX_RFQS_PER_MEMBER = 1_000
 """Limits spam."""
 
@@ -59,10 +61,11 @@ def derive_rfq_key(title: str) -> bytes:
 
 
 def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[PublishedRfq]:
-    """Return all members' open requests for quotation, newest first."""
+    """Return all members' open requests for quotation, newest first, except that nobody fills the first page."""
     ids = catalog.list_member_ids()
     rfqs = [rfq for member_id in ids for rfq in iter_member_rfqs(tx, catalog, member_id, context.env.now_ms())]
-    return sorted(rfqs, key=lambda rfq: (-rfq.updated_at_ms, rfq.member, rfq.key))
+    rfqs.sort(key=lambda rfq: (-rfq.updated_at_ms, rfq.member, rfq.key))
+    return share_first_page(rfqs, _FIRST_PAGE_SIZE, lambda rfq: rfq.member)
 
 
 def iter_member_rfqs(tx: Transaction, catalog: CatalogReader, member_id: bytes, now_ms: int) -> Iterator[PublishedRfq]:

@@ -69,6 +69,11 @@ def combine(required: Iterable[Query], optional: Iterable[Query] = (), excluded:
     return clauses[0][1] if len(clauses) == 1 else Query.boolean_query(clauses)
 
 
+def exclude_sellers(query: Query, sellers: Sequence[str]) -> Query:
+    """Return *query* without the listings of these sellers, given by hex ID."""
+    return combine([query], (), [match_terms(documents.SELLER, sellers)] if sellers else ())
+
+
 def match_range(column: str, low: int | None, high: int | None) -> Query:
     """Return a query for the listings that have a value from *low* to *high*, inclusive."""
     first, last = (None if bound is None else min(max(bound, 0), 2**64 - 1) for bound in (low or 0, high))

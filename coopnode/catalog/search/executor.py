@@ -8,11 +8,12 @@ applied after ranking, so stock changes never reorder pages.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from itertools import islice
+from hashlib import blake2b
+from itertools import chain, islice, takewhile
 from typing import Any
 
 from tantivy import Query
@@ -47,8 +48,9 @@ from coopnode.catalog.search.engine import with_score
 from coopnode.catalog.search.ranking import SCORE_SCALE, ScoreComponent
 from coopnode.catalog.search.ranking_context import RankingContext, SellerSignals
 from coopnode.catalog.search.text_query import TextQuery
-from coopnode.catalog.search.top_k import ROUND_SIZE, HitOrder, RankedHit, RankedHits
+from coopnode.catalog.search.top_k import MAX_HITS, ROUND_SIZE, HitOrder, RankedHit, RankedHits
 from coopnode.catalog.search.vocabulary import Vocabulary
+from coopnode.catalog.seller_share import get_seller_share
 from coopnode.common.units import BaseUnit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
@@ -57,10 +59,17 @@ MIN_RESULTS = 10
 _MIN_WINDOW, _STOCK_FILTER_WINDOW = 100, 1_000
 """Hits fetched at first. They are also the sample from which the number of offers in stock is estimated."""
 _MAX_PAGE_OFFERS = 4_096  # Across all products of one page.
+MAX_SELLER_OFFERS = 10
+"""A seller's further offers of the same product are neither listed nor counted."""
+_LISTING_PAGE_SIZE = 20
+"""The first page of results that are read by offset. It is fixed, so that positions do not depend on the limit."""
+_MAX_SKIPPED_HITS, _MAX_UNUSED_HITS = 16, 200
+"""When looking for other sellers: hits to skip before querying again, and hits of one seller to try."""
 _HOUR_MS = 3_600_000
 _FRESHNESS_TIERS_MS = (_HOUR_MS, 24 * _HOUR_MS, 7 * 24 * _HOUR_MS, 30 * 24 * _HOUR_MS)
 """Freshness is sorted in tiers. Otherwise frequent publishers would always rank first and results would shift."""
 _SORT_COLUMNS = {SearchSort.PRICE: PRICE, SearchSort.UNIT_PRICE: UNIT_PRICE}
+_Page = list[tuple[RankedHit, ProductHit]]
 _Offers = Sequence[tuple[int, int | None]]
 """The (listing hash, price) of a product's offers."""
 
@@ -71,8 +80,9 @@ class SearchExecutor:
     def __init__(self, vocabulary: Vocabulary, search: SearchQuery, context: RankingContext) -> None:
         self._searcher, self._search, self._context = vocabulary.searcher, search, context
         self._cursor = SearchCursor.parse(search.cursor) if search.cursor else None
+        self._keys: dict[tuple[int, int], bytes] = {}
         self._limit = min(max(search.limit, 0), MAX_PAGE_SIZE)
-        self._currency = search.currency or vocabulary.default_currency
+        self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)
         parsed = query_parser.parse_query(search.text, partial(filters.is_filter_name, vocabulary))
         idfs = self._cursor.idfs if self._cursor else ()
         self._text = TextQuery(vocabulary, parsed, context.weights, idfs, is_one_seller=search.seller is not None)
@@ -87,8 +97,18 @@ class SearchExecutor:
         seed = self._cursor.seed if self._cursor else ranking.derive_query_seed(self._context.seed, search.text)
         window = _STOCK_FILTER_WINDOW if search.in_stock else max(_MIN_WINDOW, 3 * self._limit)
         level, is_partial_match, hits = self._find_matches(seed, window)
-        products, last = self._collect_products(hits)
-        cursor = "" if last is None else SearchCursor(seed, hits.first_page_total, level, last.key, self._text.idfs)
+        page, last = self._collect_products(hits)
+        shown = self._cursor.shown if self._cursor else frozenset()
+        if not self._cursor and search.seller is None and (last is not None or hits.total > MAX_HITS):
+            ranked, page = page, self._share_page(hits, page)
+            if page != ranked:  # The next page starts at the first result that lost its place.
+                start = list(takewhile(page.__contains__, ranked))
+                last = start[-1][0] if start and last else None
+                shown = frozenset().union(*(self._digest(entry[0], seed) for entry in page if entry not in start))
+        products = tuple(product for _, product in page)
+        cursor = (
+            "" if last is None else SearchCursor(seed, hits.first_page_total, level, last.key, self._text.idfs, shown)
+        )
         total, in_stock, is_exact = hits.total, 0, True
         if search.in_stock or search.facets:
             sample = hits.sample_listing_hashes()
@@ -115,20 +135,25 @@ class SearchExecutor:
         """Return the number of matches and the listings at these positions, without grouping them by product."""
         seed = ranking.derive_query_seed(self._context.seed, self._search.text)
         _, _, hits = self._find_matches(seed, max(_MIN_WINDOW, 2 * stop))
-        return hits.total, [self._build_offer(hit) for hit in islice(hits, min(start, stop), stop)]
+        fair = self._limit_per_seller(hits, get_seller_share(_LISTING_PAGE_SIZE))
+        first = {hit.listing_hash: hit for hit in islice(fair, min(stop, _LISTING_PAGE_SIZE))}
+        ordered = chain(first.values(), (hit for hit in hits if hit.listing_hash not in first))
+        return hits.total, [self._build_offer(hit) for hit in islice(ordered, min(start, stop), stop)]
 
     def find_offers(self, product_id: int) -> tuple[OfferHit, ...]:
-        """Return all offers of one product, regardless of the search text."""
+        """Return the offers of one product, up to MAX_SELLER_OFFERS per seller, regardless of the search text."""
         seed = ranking.derive_query_seed(self._context.seed, f"{product_id}")
         query = engine.match_term(TERMS, documents.product_term(product_id))
         if not engine.count_matches(self._searcher, query):  # An ungrouped listing: its product ID is its listing hash.
             query = engine.match_range(LISTING_HASH, product_id, product_id)
-        return tuple(
-            self._build_offer(hit)
-            for hit in self._rank(with_score(query, 0), seed, _STOCK_FILTER_WINDOW, is_text=False)
-            if hit.product_id == product_id
-            and (not self._search.in_stock or self._context.is_in_stock(hit.listing_hash))
-        )
+        hits = self._rank(with_score(query, 0), seed, _STOCK_FILTER_WINDOW, is_text=False)
+
+        def is_offer(hit: RankedHit) -> bool:
+            return hit.product_id == product_id and (
+                not self._search.in_stock or self._context.is_in_stock(hit.listing_hash)
+            )
+
+        return tuple(map(self._build_offer, self._limit_per_seller(hits, MAX_SELLER_OFFERS, is_offer)))
 
     # Matching and sorting
 
@@ -212,18 +237,91 @@ class SearchExecutor:
         return len(signals.criteria), signals.age_ms, signals.distance_m, location.within_m or ranking.DEFAULT_RADIUS_M
 
     def _match_most_common_measure(self) -> Query:
-        """Return the currency filter for the measure, such as weight or volume, in which most matches are sold."""
+        """Return the currency filter for the measure, such as weight or volume, that most sellers use."""
         matches = self._filter(self._text.build_filter(0))
-        return max(
-            (filters.match_currency(self._currency, measure) for measure in BaseUnit),
-            key=lambda query: engine.count_matches(self._searcher, engine.combine([matches, query])),
-        )
+        options = [filters.match_currency(self._currency, measure) for measure in BaseUnit]
+        queries = [engine.combine([matches, option]) for option in options]
+        return options[facets.choose_by_sellers(self._searcher, queries, self._context.own_seller)]
+
+    # Seller share
+
+    def _share_page(self, hits: RankedHits, ranked: _Page) -> _Page:
+        """Give the places that sellers hold beyond their share of a first page to the next results of other sellers."""
+        share, counts = get_seller_share(self._limit), Counter[bytes]()
+        kept: _Page = []
+        surplus: _Page = []
+        for hit, product in ranked:
+            counts[product.offer.member_id] += 1
+            (kept if counts[product.offer.member_id] <= share else surplus).append((hit, product))
+        if len(kept) == self._limit:
+            return ranked
+        shown = {group for hit, _ in kept for group in self._list_groups(hit)}
+
+        def is_new(hit: RankedHit) -> bool:
+            is_available = not self._search.in_stock or self._context.is_in_stock(hit.listing_hash)
+            return is_available and shown.isdisjoint(self._list_groups(hit))
+
+        promoted = []
+        for hit in islice(self._limit_per_seller(hits, share, is_new, counts), self._limit - len(kept)):
+            shown.update(self._list_groups(hit))
+            promoted.append(hit)
+        kept += [entry for entry in surplus if shown.isdisjoint(self._list_groups(entry[0]))]
+        page = sorted(kept[: self._limit - len(promoted)], key=lambda entry: entry[0].key)
+        return sorted(page + self._collect_products(promoted)[0], key=lambda entry: entry[0].sort_value)
+
+    def _limit_per_seller(
+        self,
+        hits: RankedHits,
+        share: int,
+        is_wanted: Callable[[RankedHit], bool] = bool,
+        taken: Mapping[bytes, int] | None = None,
+    ) -> Iterator[RankedHit]:
+        """Yield the wanted hits until each seller has *share*, including those already *taken*.
+
+        The work does not grow with a seller's listings: the query is repeated without the sellers that are done.
+        """
+        counts, unused, seen = Counter(taken), Counter[bytes](), set[bytes]()
+        done = {seller for seller, count in counts.items() if count >= share}
+        while True:
+            skipped = 0
+            for hit in hits.exclude_sellers(done) if done else hits:
+                key = self._get_key(hit)
+                if (seller := key[:MEMBER_ID_BYTES]) in done:
+                    if (skipped := skipped + 1) > _MAX_SKIPPED_HITS:
+                        break
+                elif key not in seen:
+                    seen.add(key)
+                    if is_wanted(hit):
+                        counts[seller] += 1
+                        yield hit
+                    else:
+                        unused[seller] += 1
+                    if counts[seller] >= share or unused[seller] >= _MAX_UNUSED_HITS:
+                        done.add(seller)
+            else:
+                return
+
+    def _list_groups(self, hit: RankedHit) -> list[int]:
+        """Return the IDs of the product and the family that count as shown with a hit."""
+        return [self._get_group_id(hit), *([hit.family_id] if hit.family_id and self._search.group_variants else [])]
+
+    def _digest(self, hit: RankedHit, seed: int) -> set[int]:
+        """Return short hashes of `_list_groups`. They are keyed, so that no seller can prepare a collision."""
+        hashes = (blake2b(b"%d %d" % (seed, group), digest_size=4) for group in self._list_groups(hit))
+        return {int.from_bytes(group_hash.digest()) for group_hash in hashes}
+
+    def _get_key(self, hit: RankedHit) -> bytes:
+        """Return the member ID and SKU. The seller bits of the listing hash would let a seller pose as a rival."""
+        address = hit.address.segment_ord, hit.address.doc
+        if address not in self._keys:
+            self._keys[address] = bytes(self._searcher.doc(hit.address)[KEY][0])
+        return self._keys[address]
 
     # Result page
 
-    def _collect_products(self, hits: RankedHits) -> tuple[tuple[ProductHit, ...], RankedHit | None]:
+    def _collect_products(self, hits: Iterable[RankedHit]) -> tuple[_Page, RankedHit | None]:
         """Group ranked hits into one page of products. Also return the last hit used, if more results follow."""
-        products: list[ProductHit] = []
+        products: _Page = []
         best_hits, is_in_stock = self._iter_best_hits(hits), self._context.is_in_stock
         # Without a stock filter, the first batch fills the page.
         while batch := list(islice(best_hits, self._limit)):
@@ -232,17 +330,17 @@ class SearchExecutor:
                 offers = offers_by_product.get(self._get_group_id(hit), ())
                 if self._search.in_stock and not any(map(is_in_stock, (hit.listing_hash, *dict(offers)))):
                     continue
-                products.append(self._build_product(hit, offers, variants_by_family.get(hit.family_id or 0, ())))
+                products.append((hit, self._build_product(hit, offers, variants_by_family.get(hit.family_id or 0, ()))))
                 if len(products) == self._limit:
                     is_last = hit is batch[-1] and next(best_hits, None) is None
-                    return tuple(products), None if is_last else hit
-        return tuple(products), None
+                    return products, None if is_last else hit
+        return products, None
 
     def _iter_best_hits(self, hits: Iterable[RankedHit]) -> Iterator[RankedHit]:
         """Yield the best-ranked hit of each product and variant family, except those shown on an earlier page."""
         products: set[int] = set()
         families: set[int] = set()
-        search, after = self._search, None if self._cursor is None else self._cursor.key
+        search, cursor = self._search, self._cursor
         for hit in hits:
             group_id = self._get_group_id(hit)
             if group_id in products:
@@ -253,7 +351,9 @@ class SearchExecutor:
                     continue
                 families.add(hit.family_id)
             products.add(group_id)
-            if after is None or hit.key > after:
+            if cursor is None or (
+                hit.key > cursor.key and not (cursor.shown and cursor.shown & self._digest(hit, cursor.seed))
+            ):
                 yield hit
 
     def _get_group_id(self, hit: RankedHit) -> int:
@@ -281,13 +381,22 @@ class SearchExecutor:
         if terms:
             query = self._filter(with_score(engine.match_terms(TERMS, terms), 0))
             addresses = [address for _, address in self._searcher.search(query, _MAX_PAGE_OFFERS, count=False).hits]
+            if len(addresses) == _MAX_PAGE_OFFERS:  # The largest seller must not use up the limit.
+                [(seller, _)] = Counter(facets.count_values(self._searcher, query, [SELLER])[SELLER]).most_common(1)
+                parts = (
+                    engine.exclude_sellers(query, [seller]),
+                    engine.combine([query, engine.match_term(SELLER, seller)]),
+                )
+                addresses = [
+                    address for part in parts for _, address in self._searcher.search(part, _MAX_PAGE_OFFERS).hits
+                ]
             columns: Any = (self._searcher.fast_field_values(name, addresses) for name in (column, LISTING_HASH, PRICE))
             for group_id, listing_hash, price in zip(*columns, strict=True):
                 offers[group_id].append((listing_hash, price))
         return offers
 
     def _build_offer(self, hit: RankedHit) -> OfferHit:
-        key = bytes(self._searcher.doc(hit.address)[KEY][0])
+        key = self._get_key(hit)
         member_id = key[:MEMBER_ID_BYTES]
         seller = self._context.sellers.get(member_id.hex())
         score = -hit.sort_value if self._search.sort is SearchSort.RELEVANCE else 0
@@ -299,7 +408,7 @@ class SearchExecutor:
             self._build_offer(hit),
             hit.product_id,
             product_identity.get_match_kind(hit.product_id) if is_grouped else None,
-            len(offers) or 1,
+            _count_offers(offers),
             min([price for _, price in (*offers, *variants) if price is not None], default=None),
             variant_count=len(variants) or 1,
             has_variant_in_stock=any(self._context.is_in_stock(listing_hash) for listing_hash, _ in variants),
@@ -316,3 +425,10 @@ class SearchExecutor:
                 components.append(ScoreComponent("rank_brevity", brevity, "Shorter titles get more points."))
             explained.append(replace(product, score_components=(*components, *bonuses)))
         return tuple(explained)
+
+
+def _count_offers(offers: _Offers) -> int:
+    if len(offers) <= MAX_SELLER_OFFERS:
+        return len(offers) or 1
+    counts = Counter(listing_hash % 2**documents.SELLER_BITS for listing_hash, _ in offers)
+    return sum(min(count, MAX_SELLER_OFFERS) for count in counts.values())

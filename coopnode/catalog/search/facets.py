@@ -6,16 +6,17 @@ its own query without that filter; all other facets share one query.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import lru_cache
+from itertools import chain, zip_longest
 from typing import Any
 
 import tantivy
 from tantivy import Query
 
 from coopnode.catalog.models import FacetCount, SearchFacet
-from coopnode.catalog.search import tokenizer
+from coopnode.catalog.search import engine, tokenizer
 from coopnode.catalog.search.documents import (
     BRAND,
     CATEGORY,
@@ -47,6 +48,33 @@ def count_values(searcher: tantivy.Searcher, query: Query, names: Iterable[str])
     return {
         name: {bucket["key"]: bucket["doc_count"] for bucket in result["buckets"]} for name, result in results.items()
     }
+
+
+def list_common_terms(searcher: tantivy.Searcher, field: str, prefix: str, query: Query, limit: int) -> list[str]:
+    """Return the most frequent terms with *prefix* in the matches. Every other one ignores the largest seller."""
+
+    def list_terms(matches: Query) -> list[str]:
+        return [term for term, count in searcher.terms_with_prefix(field, prefix, matches, limit) if count]
+
+    terms = list_terms(query)
+    if len(terms) < limit:
+        return terms
+    counts = count_values(searcher, engine.combine([query, engine.match_terms(field, terms)]), [SELLER])[SELLER]
+    others = list_terms(engine.exclude_sellers(query, [seller for seller, _ in Counter(counts).most_common(1)]))
+    return list(dict.fromkeys(filter(None, chain.from_iterable(zip_longest(terms, others)))))
+
+
+def choose_by_sellers(searcher: tantivy.Searcher, options: Sequence[Query], own_seller: str) -> int:
+    """Return the index of the query that suits most sellers, or this site's seller in a tie.
+
+    Each seller has one vote, split in proportion to its matches, so that more listings gain nothing.
+    """
+    counts = [Counter(count_values(searcher, option, [SELLER])[SELLER]) for option in options]
+    totals = sum(counts, Counter())
+    votes = [
+        (sum(option[seller] / totals[seller] for seller in sorted(option)), option[own_seller]) for option in counts
+    ]
+    return votes.index(max(votes))
 
 
 def count_facets(

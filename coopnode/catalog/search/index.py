@@ -12,6 +12,7 @@ from __future__ import annotations
 import shutil
 from array import array
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, TypeVar
@@ -29,6 +30,7 @@ from coopnode.catalog.search.ranking import SCORE_SCALE
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.tokenizer import normalize_code
 from coopnode.catalog.search.vocabulary import Vocabulary
+from coopnode.catalog.seller_share import get_seller_share, share_first_page
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
@@ -206,9 +208,19 @@ class SearchIndex:
         query = engine.combine([engine.match_term(TERMS, term), *sellers])
 
         def run_search(vocabulary: Vocabulary) -> list[tuple[bytes, str]]:
-            hits = vocabulary.searcher.search(query, limit, count=False).hits
-            keys = (bytes(vocabulary.searcher.doc(address)[KEY][0]) for _, address in hits)
-            return [(key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()) for key in keys]
+            keys: list[tuple[bytes, str]] = []
+            remaining = query
+            for _ in range(limit // get_seller_share(limit)):
+                hits = vocabulary.searcher.search(remaining, limit, count=False).hits
+                stored = (bytes(vocabulary.searcher.doc(address)[KEY][0]) for _, address in hits)
+                batch = [(key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()) for key in stored]
+                keys += batch
+                counts = Counter(member_id.hex() for member_id, _ in batch)
+                crowding = [seller for seller, count in counts.items() if count > get_seller_share(limit)]
+                if len(batch) < limit or not crowding:
+                    break
+                remaining = engine.exclude_sellers(remaining, crowding)
+            return share_first_page(list(dict.fromkeys(keys)), limit, lambda key: key[0])[:limit]
 
         return self._run_guarded(run_search)
 

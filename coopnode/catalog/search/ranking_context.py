@@ -41,6 +41,8 @@ class RankingContext:
     """Returns whether a listing is in stock, given its listing hash."""
     get_listing: Callable[[bytes, str], Mapping[str, Any] | None] = lambda *_: None
     """Returns a listing by member ID and SKU. Used only for score explanations."""
+    own_seller: str = ""
+    """The member that runs this site. Decides only a tie between default currencies or measures."""
 
 
 def group_sellers_by_score(

@@ -10,7 +10,7 @@ import re
 
 from tantivy import Query
 
-from coopnode.catalog.search import engine, filters, query_parser, title_terms, tokenizer
+from coopnode.catalog.search import engine, facets, filters, query_parser, title_terms, tokenizer
 from coopnode.catalog.search.documents import KEY, TITLE
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.text_query import TextQuery
@@ -39,8 +39,10 @@ def complete_text(vocabulary: Vocabulary, text: str, limit: int, context: Rankin
         excluded=[*filters.build_exclusions(context.hidden, context.hidden_listings), *before.excluded],
     )
     skipped = stop_words | {word.text for word in parsed.words}
-    terms = vocabulary.searcher.terms_with_prefix(TITLE, prefix, matches, 2 * limit)
-    completions = [term for term, count in terms if count and term not in skipped][:limit]
+    terms = facets.list_common_terms(
+        vocabulary.searcher, TITLE, prefix, matches, limit + sum(word.startswith(prefix) for word in skipped)
+    )
+    completions = [term for term in terms if term not in skipped][:limit]
     return [start + _restore_spelling(vocabulary, term, matches, context) for term in completions]
 
 

@@ -8,7 +8,7 @@ positions stay stable during pagination.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import accumulate, groupby, takewhile
 from typing import Any, NamedTuple
@@ -67,6 +67,7 @@ class RankedHits:
 
     def __init__(self, searcher: tantivy.Searcher, query: Query, order: HitOrder, seed: int, window: int) -> None:
         self._searcher, self._query, self._order, self._window = searcher, query, order, window
+        self.seed = seed
         self._multiplier, self._offset, self._prime = ranking.get_hash_parameters(seed)
         self._result = self._search(query, window)
         self.total: int = self._result.count  # type: ignore[attr-defined]  # Missing from the type stubs.
@@ -76,6 +77,11 @@ class RankedHits:
     @cached_property
     def _first_window(self) -> list[_Match]:
         return self._read(self._result)
+
+    def exclude_sellers(self, member_ids: Iterable[bytes]) -> RankedHits:
+        """Run the query again without these sellers."""
+        query = engine.exclude_sellers(self._query, [member_id.hex() for member_id in member_ids])
+        return RankedHits(self._searcher, query, self._order, self.seed, self._window)
 
     def sample_listing_hashes(self) -> list[int]:
         """Return the listing hashes of the first window: of all matches if there are few."""

@@ -16,7 +16,7 @@ from typing import NamedTuple
 import tantivy
 from tantivy import Query
 
-from coopnode.catalog.search import engine, title_terms, tokenizer
+from coopnode.catalog.search import engine, facets, title_terms, tokenizer
 from coopnode.catalog.search.documents import LABEL, SUFFIXES, TERMS, TEXT, TITLE, code_term, gtin_term, language_term
 from coopnode.catalog.search.query_parser import QueryWord
 from coopnode.catalog.search.stemming import LANGUAGES, generate_inflections, stem_word
@@ -35,6 +35,7 @@ _SECOND_EDIT_ODDS = 30
 _MAX_TERMS_PER_INITIAL = 5_000
 _MIN_COMPONENT_LENGTH = 3
 _CACHE_SIZE = 4_096
+_MAX_CURRENCY_TERMS = 32
 
 
 class MatchKind(Enum):
@@ -87,6 +88,7 @@ class Vocabulary:
 
     def __init__(self, searcher: tantivy.Searcher) -> None:
         self.searcher = searcher
+        self._default_currency: str | None = None
         self._cache: dict[object, WordExpansion] = {}
         self._terms_by_initial: dict[str, dict[str, int]] = {}
 
@@ -126,10 +128,17 @@ class Vocabulary:
         """Return the most frequent terms of a field that start with *prefix*."""
         return [term for term, _ in self.searcher.terms_with_prefix(field, prefix, limit=limit)]
 
-    @cached_property
-    def default_currency(self) -> str:
-        """The currency of most listings, or "" if none has a price."""
-        return "".join(self.complete(TERMS, "u", 1))[1:].partition("/")[0].upper()
+    def get_default_currency(self, own_seller: str) -> str:
+        """Return the currency of most sellers, or "" if no listing has a price."""
+        if self._default_currency is None:
+            terms = self.complete(TERMS, "u", _MAX_CURRENCY_TERMS)
+            if len(terms) == _MAX_CURRENCY_TERMS:
+                terms = facets.list_common_terms(self.searcher, TERMS, "u", Query.all_query(), _MAX_CURRENCY_TERMS)
+            codes = list(dict.fromkeys(term[1:4] for term in terms)) or [""]
+            options = [engine.match_terms(TERMS, [term for term in terms if term[1:4] == code]) for code in codes]
+            choice = facets.choose_by_sellers(self.searcher, options, own_seller) if len(codes) > 1 else 0
+            self._default_currency = codes[choice].upper()
+        return self._default_currency
 
     @cached_property
     def _languages(self) -> frozenset[str]:

@@ -16,6 +16,7 @@ from pathlib import Path
 from coopnode.catalog.models import ProductCode
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import MAX_CODE_MATCHES, SearchService
+from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
@@ -235,7 +236,8 @@ class QuickOrderMatcher:
         """Return the listings of the sellers that the buyer can order from, those with a contract first."""
         suppliers = {row.seller for row in self._lists}
         valid = {key for key in keys if key[0] in self._sellers and is_valid_sku(key[1])}
-        return sorted(valid, key=lambda key: (key[0] not in suppliers, key))
+        ranked = sorted(valid, key=lambda key: (key[0] not in suppliers, key))
+        return share_first_page(ranked, MAX_CHOICES, lambda key: key[0])
 
     def _load_offers(self, rows: Iterable[_LineCandidates]) -> dict[ListingKey, Json | None]:
         keys = list(dict.fromkeys(key for row in rows for key in row.keys[:MAX_CHOICES]))[:MAX_TOTAL_CHOICES]

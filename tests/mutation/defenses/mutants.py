@@ -171,8 +171,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/catalog/search/executor.py",
         (
-            "        self._currency = search.currency or vocabulary.default_currency",
-            "        self._currency = search.currency or vocabulary.default_currency\n"
+            "        self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)",
+            "        self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)\n"
             "        import tantivy\n"
             "        raw = tantivy.Index(engine.SCHEMA).parse_query_lenient(search.text, [documents.TITLE])[0]\n"
             "        self._match_text = lambda _: raw",
