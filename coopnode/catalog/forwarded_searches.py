@@ -6,6 +6,7 @@ or miscount results, but cannot alter a title or a price on a product page.
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from functools import partial
 from typing import Annotated, ClassVar, Generic, TypeVar
@@ -14,9 +15,11 @@ import msgspec
 from msgspec import Meta
 
 from coopnode.catalog.models import ListingHits, OfferHit, ProductCode, SearchLocation, SearchQuery, SearchResults
+from coopnode.catalog.search.facets import MAX_FACET_VALUES
 from coopnode.common.schemas import MAX_OFFSET
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.moderation import ModerationTarget
+from coopnode.protocol.limits import MAX_PRICE_MINOR
 
 T = TypeVar("T")
 
@@ -25,6 +28,10 @@ LOCATION_GRID_E7 = 100_000
 MAX_HIDDEN_TARGETS = 500
 MAX_SEARCH_BYTES = 8_192
 MAX_SEARCH_CODES = 80
+_FACET_VALUES = dict.fromkeys(("category", "brand", "seller", "stock", "criterion"), ".{1,900}") | {
+    "price": "[0-9]{1,15}-[0-9]{0,15}"
+}
+"""A pattern for the values of each facet."""
 _Limit = Annotated[int, Meta(ge=0, le=1_000)]
 _ProductId = Annotated[int, Meta(ge=0)]
 
@@ -110,10 +117,26 @@ def forward_search(search: ForwardedSearch[T], hidden: frozenset[ModerationTarge
         return None
     catalogs = lookups.catalogs
     body = msgspec.msgpack.encode({"search": search, "hidden": sorted(hidden)[:MAX_HIDDEN_TARGETS]})
-    decode = partial(msgspec.msgpack.decode, type=search.answer_type)
+    decode = partial(_decode_answer, search)
     answer: T | None = lookups.wait_for(lambda: catalogs.forwarder.search(body, decode))
     lookups.is_offline = catalogs.is_search_unreachable = answer is None
     catalogs.failure_count += answer is None
+    return answer
+
+
+def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
+    """Decode an answer. Raises msgspec.DecodeError, also if it holds values that pages cannot show."""
+    answer: T = msgspec.msgpack.decode(data, type=search.answer_type)
+    if isinstance(answer, SearchResults) and not (
+        re.fullmatch("([A-Za-z]{3})?", answer.currency)
+        and len(answer.facets) <= len(_FACET_VALUES)
+        and all(facet.name in _FACET_VALUES and len(facet.counts) <= MAX_FACET_VALUES for facet in answer.facets)
+        and all(
+            re.fullmatch(_FACET_VALUES[facet.name], entry.value) for facet in answer.facets for entry in facet.counts
+        )
+        and all(0 <= (product.min_price_minor or 0) <= MAX_PRICE_MINOR for product in answer.products)
+    ):
+        raise msgspec.ValidationError("invalid currency, facet or price")
     return answer
 
 

@@ -44,6 +44,8 @@ SEND_HIGH_WATER_BYTES = 1 * MIB
 """Above this many unsent bytes, no further responses are built until the buffer drains."""
 MAX_UNSENT_BYTES = 16 * MIB
 """Disconnect above this many unsent bytes. Backpressure keeps an honest peer far below it."""
+MAX_INLINE_PROOF_BYTES = 4_096
+"""A longer proof of identity can hold hundreds of signatures, which are verified off the event loop."""
 MAX_BUSY_ATTEMPTS = 6
 """How many times a request is sent to a peer that reports being busy."""
 
@@ -233,6 +235,8 @@ class PeerConnection:
         try:
             while (data := await self._socket.receive()) is not None:
                 self.bytes_in += len(data)
+                if self.session.state is SessionState.HELLO and len(data) > MAX_INLINE_PROOF_BYTES:
+                    await asyncio.to_thread(self.session.prepare_hello, data)
                 await self._handle_events(self.session.receive(data, self._env.monotonic_ms()))
                 if self.unsent_bytes > MAX_UNSENT_BYTES:
                     # A peer can cause this by sending many small messages, such as pings, without reading the replies.
@@ -243,6 +247,7 @@ class PeerConnection:
                 if self.session.state is SessionState.CLOSED:
                     break
                 await self._pace(self)  # delay reading from a peer that sends too much
+                await asyncio.sleep(0)  # reading buffered messages would never let other tasks run
         except ChannelError as error:  # not the peer's doing as far as we know, so no rejection is recorded
             log.info("%r closed: %s", self, error)
         except (ConnectionError, aiohttp.ClientError, TimeoutError) as error:

@@ -19,6 +19,8 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p import tunnel
 
 AUTH_SCHEME = "Coopnode "
+_MAX_PROOF_CHARS = 1_024 * tunnel.MAX_DIALER_LOG
+"""Bounds the signatures that a stranger can have verified."""
 sign_for_channel: ContextVar[Callable[[bytes], bytes] | None] = ContextVar("sign_for_channel", default=None)
 """Returns the dialer proof for a handshake hash. None while the current task's request is anonymous."""
 
@@ -37,6 +39,8 @@ class ChannelBoundRequest(aiohttp.ClientRequest):
 
 def identify_dialer(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
     """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster."""
+    if len(authorization) > _MAX_PROOF_CHARS:
+        return None
     try:
         proof = tunnel.decode_listener_proof(base64.b64decode(authorization.removeprefix(AUTH_SCHEME), validate=True))
         known = membership.get_identity(proof.member_id)

@@ -34,7 +34,7 @@ from coopnode.p2p.peer_client import (
 )
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.signing import COOP_ID_BYTES
-from coopnode.protocol.encoding import encode, unpack
+from coopnode.protocol.encoding import check_value_count, encode, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.blocks import CoopGenesis
@@ -379,6 +379,7 @@ async def _fetch_blocks(
         if response.status == 403:  # our key still needs the members' vote
             return
         data = response.require_ok().body
+        check_value_count(data)
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
         await import_blocks(blocks, identity_statements)
         if not has_more or context.require_membership().roster.slot == slot:

@@ -34,6 +34,7 @@ from coopnode.p2p.address_policy import (
     parse_address_source,
     resolve_host,
 )
+from coopnode.p2p.connection import MAX_INLINE_PROOF_BYTES
 from coopnode.p2p.dialer_proof import ChannelBoundRequest, sign_for_channel
 from coopnode.p2p.secure_socket import ChannelError, SecureSocket, dial_channel
 from coopnode.p2p.tunnel_transport import TunnelTransport
@@ -261,7 +262,8 @@ class PeerClient:
             return  # a key that was recovered by vote cannot be verified without the blocks
         membership = self._context.require_membership()
         try:
-            proof = decode_listener_proof(data)
+            is_long = len(data) > MAX_INLINE_PROOF_BYTES
+            proof = await asyncio.to_thread(decode_listener_proof, data) if is_long else decode_listener_proof(data)
             known = membership.get_identity(proof.member_id)
             recorded_id = get_recorded_identity_id(membership.roster, proof.member_id)
             verify_listener_proof(

@@ -31,6 +31,7 @@ from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.proved_records import ProvedRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.replica_modes import ReplicaMode, parse_replica_mode
+from coopnode.protocol.encoding import check_value_count
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_PROVED_BYTES, MAX_PROVED_ROWS, STREAM_PUBLIC
@@ -118,7 +119,9 @@ class QueryForwarder:
         answers: list[T] = []
 
         async def ask(target: ForwardingTarget) -> bool:
-            answers.append(decode((await self._request(target, SEARCH_PATH, body)).body))
+            answer = (await self._request(target, SEARCH_PATH, body)).body
+            check_value_count(answer)
+            answers.append(decode(answer))
             return True
 
         await self._forward(None, ask)
@@ -188,7 +191,7 @@ class QueryForwarder:
                     try:
                         if is_answered := await ask(target):
                             break
-                    except (PeerRequestError, ProtocolError, msgspec.DecodeError, UnicodeDecodeError) as error:
+                    except (PeerRequestError, ProtocolError, msgspec.DecodeError, ValueError, RecursionError) as error:
                         await self._record_failure(target, error)
         except TimeoutError:
             self.counts["timed_out"] += 1

@@ -50,6 +50,8 @@ MAX_READ_PAUSE_MS = 10_000
 """Longest pause in reading from a connection; after a longer one it would be considered dead."""
 IDLE_EXPIRY_MS = 10 * MINUTE_MS
 """The state of an author idle for this long is dropped, since their token buckets are full again."""
+_HEADS_PER_STEP = 125
+"""Heads decoded before other tasks get a turn."""
 
 
 class ThrottleHost(Protocol):
@@ -147,7 +149,13 @@ class QuotaThrottle:
         """
         count = len(received.heads) + len(received.statements) + len(received.identities)
         await self.pace_connection(connection, count if pushed else count // REQUESTED_COST_DIVISOR)
-        return replace(received, heads=self.filter_heads(connection, received.heads)) if pushed else received
+        if not pushed:
+            return received
+        heads = self.filter_heads(connection, received.heads[:_HEADS_PER_STEP])
+        for start in range(_HEADS_PER_STEP, len(received.heads), _HEADS_PER_STEP):
+            await asyncio.sleep(0)
+            heads += self.filter_heads(connection, received.heads[start : start + _HEADS_PER_STEP])
+        return replace(received, heads=heads)
 
     async def pace_connection(self, connection: PeerConnection, items: int = 1) -> None:
         """Count *items* against a connection's rate limit and sleep if it is exceeded, which applies backpressure.

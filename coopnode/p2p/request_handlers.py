@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import takewhile
+from typing import Any
 
 from coopnode.core import restore_detection
 from coopnode.core.context import NodeContext
@@ -11,7 +12,7 @@ from coopnode.protocol.catalog import head, trie
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.governance.blocks import decode_certificate
 from coopnode.protocol.governance.state import MemberEntry
-from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
+from coopnode.protocol.limits import MAX_ITEMS, MAX_MESSAGE_VALUES, MAX_RESPONSE_BYTES
 from coopnode.protocol.p2p import reconciliation
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import (
@@ -113,14 +114,20 @@ def _handle_get_deltas(tx: Transaction, request: DeltaRequest) -> DeltaResponse:
     stream_state = tx.catalogs.get_stream(StreamId(request.member_id, request.stream))
     if stream_state is None or stream_state.head is None or stream_state.remote_summaries:
         return DeltaResponse(request.request, None, [])  # a partial replica cannot serve deltas
-    segments: list[list[object]] = []
+    segments: list[list[Any]] = []
     size, last_rev = 0, request.from_rev
     version = head.decode_head(stream_state.head).version
     if version.epoch == request.epoch:
         for rev, bodies in tx.catalogs.get_delta_chain(stream_state, request.epoch, min(request.from_rev, MAX_SEQ)):
             segments.append(build_wire_segment(rev, bodies))
             size, last_rev = size + len(bodies), rev
-    if size > MAX_RESPONSE_BYTES or len(segments) > MAX_ITEMS or last_rev != version.rev:
+    elements = 5 + sum(3 + 3 * len(bodies) for _, bodies in segments)
+    if (
+        size > MAX_RESPONSE_BYTES
+        or len(segments) > MAX_ITEMS
+        or elements > MAX_MESSAGE_VALUES
+        or last_rev != version.rev
+    ):
         segments = []  # trie sync is cheaper at this distance, or this node used trie sync and has no deltas
     return DeltaResponse(request.request, stream_state.head, segments)
 

@@ -8,16 +8,21 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import msgpack
+import msgspec
 
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH
+from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_MESSAGE_VALUES
 
 # Reused because each new Packer allocates 1 MB. This is thread-safe: it does not release the GIL while packing values
 # produced by `unpack` or `_sort_maps`.
 _pack = msgpack.Packer(use_bin_type=True).pack
+_scan = msgspec.msgpack.Decoder(msgspec.Raw).decode
+_MAX_UNSCANNED_BYTES = 256
+_ARRAY_MARKERS, _MAP_MARKERS = frozenset((*range(0x90, 0xA0), 0xDC, 0xDD)), frozenset((*range(0x80, 0x90), 0xDE, 0xDF))
 
 # nil, bool, int, str, bin, array or map. Typed as Any because callers validate the shape field by field.
 Value = Any
@@ -59,6 +64,8 @@ def unpack(data: bytes) -> Value:
     Containers are counted while decoding large inputs, because 2 MB can encode two million empty lists that take 140 MB
     of memory.
     """
+    if len(data) > _MAX_UNSCANNED_BYTES:
+        _check_complete(data)
     # Decode timestamps as floats, which are rejected later. Timestamp objects are ten times slower to create.
     hooks: dict[str, Any] = {} if len(data) <= MAX_CONTAINERS else _make_container_limit_hooks()
     try:
@@ -82,25 +89,38 @@ def unpack(data: bytes) -> Value:
         raise ProtocolError(RejectionReason.MALFORMED, f"the data is not valid MessagePack: {error}") from error
 
 
-def check_value_count(data: bytes, max_values: int) -> None:
-    """Raise ProtocolError unless MessagePack data has at most `max_values` values, keys and containers included.
-
-    Builds none of them and lets other threads run, which a decoder written in C does not.
-    """
-    unpacker, read_count, announced_count = msgpack.Unpacker(max_buffer_size=len(data)), 0, 1
-    unpacker.feed(data)
+def _check_complete(data: bytes) -> None:
+    """Reject arrays that lack their elements. msgpack would allocate them all: 128 MB for a record of 16 kB."""
     try:
-        while read_count < announced_count <= max_values:
-            marker, read_count = data[unpacker.tell()], read_count + 1
-            if marker >> 4 == 0x9 or marker in (0xDC, 0xDD):
-                announced_count += unpacker.read_array_header()
-            elif marker >> 4 == 0x8 or marker in (0xDE, 0xDF):
-                announced_count += 2 * unpacker.read_map_header()
+        _scan(data)
+    except RecursionError as error:
+        raise ProtocolError(RejectionReason.TOO_DEEP, "values are nested too deeply") from error
+    except msgspec.DecodeError as error:
+        if "truncated" in str(error):
+            raise ProtocolError(RejectionReason.TRUNCATED, "the data ends in the middle of a value") from error
+        if "trailing" not in str(error):
+            raise ProtocolError(RejectionReason.MALFORMED, "the data is not valid MessagePack") from error
+
+
+def check_value_count(data: bytes, max_values: int = MAX_MESSAGE_VALUES) -> None:
+    """Raise ProtocolError (too_large) if MessagePack data has too many values, counting containers and map keys.
+
+    Builds none of them and lets other threads run, unlike a decoder written in C. Other errors are left to the decoder.
+    """
+    if len(data) <= max_values:
+        return
+    unpacker, declared, read = msgpack.Unpacker(max_buffer_size=len(data)), 1, 0
+    unpacker.feed(data)
+    with suppress(IndexError, ValueError, msgpack.UnpackException):
+        while read < declared <= max_values:
+            read, marker = read + 1, data[unpacker.tell()]
+            if marker in _ARRAY_MARKERS:
+                declared += unpacker.read_array_header()
+            elif marker in _MAP_MARKERS:
+                declared += 2 * unpacker.read_map_header()
             else:
                 unpacker.skip()
-    except (IndexError, ValueError, msgpack.OutOfData) as error:
-        raise ProtocolError(RejectionReason.MALFORMED, "the data is not valid MessagePack") from error
-    if announced_count > max_values:
+    if declared > max_values:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"the data may contain at most {max_values} values")
 
 

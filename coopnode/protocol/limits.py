@@ -8,6 +8,7 @@ MIB = 1024 * KIB
 # Encoding
 MAX_DEPTH = 8
 MAX_CONTAINERS = 65_536  # Lists and maps per value. An empty one takes 1 byte on the wire but 70 in memory.
+MAX_MESSAGE_VALUES = 32_768  # Values of any type in a message between nodes. Bounds the time to decode it.
 MAX_INT = 2**64 - 1
 
 # Identities and statements

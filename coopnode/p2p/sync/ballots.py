@@ -15,7 +15,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.p2p.peer_client import BALLOTS_PATH
 from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
 from coopnode.protocol import validation
-from coopnode.protocol.encoding import unpack
+from coopnode.protocol.encoding import check_value_count, unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.statements import BALLOT, TRUSTEE, SignedStatement
@@ -95,6 +95,7 @@ async def _fetch_pages(
 
 def _parse_response(data: bytes, kind: str) -> tuple[bool, list[SignedStatement]] | None:
     try:
+        check_value_count(data)
         has_more, ballots = validation.check_row(unpack(data), _RESPONSE_SHAPE)
         return has_more, [statements.decode_statement_as(ballot, kind) for ballot in ballots]
     except ProtocolError:

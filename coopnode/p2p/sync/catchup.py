@@ -5,13 +5,14 @@ Received items go to the caller for validation. See protocol/spec/gossip.md.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
 from coopnode.protocol.p2p.catchup import CatchUpExchange, ReceivedItems, should_reconcile
-from coopnode.protocol.p2p.messages import RESPONSE_TYPES, PushMessage
+from coopnode.protocol.p2p.messages import RESPONSE_TYPES, PushMessage, ReconcileResponse
 from coopnode.storage import Transaction
 
 P = ParamSpec("P")
@@ -43,9 +44,11 @@ async def catch_up_with_peer(
     saved_cursor = exchange.checkpoint
     while requests := exchange.next_requests():
         for request in requests:
-            received = exchange.receive(
-                request, await connection.request_with_retry(request, RESPONSE_TYPES[type(request)])
-            )
+            response = await connection.request_with_retry(request, RESPONSE_TYPES[type(request)])
+            if isinstance(response, ReconcileResponse):  # may list 65,000 IDs, each of which is hashed
+                received = await asyncio.to_thread(exchange.receive, request, response)
+            else:
+                received = exchange.receive(request, response)
             if received.identities or received.statements or received.heads:
                 await on_received(received)
         if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:

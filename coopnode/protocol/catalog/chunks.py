@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import msgpack
 
 from coopnode.protocol.catalog.records import check_collection
-from coopnode.protocol.encoding import deflate, encode, inflate, unpack
+from coopnode.protocol.encoding import check_value_count, deflate, encode, inflate, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     CHUNK_ENTRIES,
@@ -107,6 +107,7 @@ def decode_chunk(packed: bytes, prefix: str) -> RecordChunk:
     key, or an encoding error.
     """
     raw = inflate(packed, MAX_CHUNK_BYTES + CHUNK_ENTRIES * _OVERHEAD_BYTES)
+    check_value_count(raw)
     flat = unpack(raw)
     if type(flat) is not list or len(flat) % 2 or len(flat) > 2 * CHUNK_ENTRIES:
         raise ProtocolError(
@@ -187,6 +188,7 @@ def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | N
         size += len(body)
         if size > MAX_DELTA_BYTES:
             raise ProtocolError(RejectionReason.TOO_LARGE, f"the delta exceeds {MAX_DELTA_BYTES} bytes")
+        check_value_count(body)
         flat = unpack(body)
         if type(flat) is not list or len(flat) % 2 or not flat:
             raise ProtocolError(RejectionReason.WRONG_SHAPE, "a delta must be a list of key-value pairs")

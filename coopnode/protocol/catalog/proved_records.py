@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import head, proof
 from coopnode.protocol.catalog.head import SignedHead
-from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.encoding import check_value_count, decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     MAX_COLLECTION_BYTES,
@@ -84,6 +84,7 @@ def encode_proved_records(total: int, rows: Sequence[ProvedRecord]) -> bytes:
 
 def decode_proved_records(data: bytes) -> ProvedRecordBundle:
     """Decode catalog records and their Merkle proofs without verifying them. Raises ProtocolError if malformed."""
+    check_value_count(data)
     value = validation.check_row(decode(data, MAX_PROVED_BYTES), _BUNDLE)
     decoded_heads = [head.decode_head(encoded) for encoded in value[2]]
     rows = []

@@ -15,7 +15,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto import encryption, keys, signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
-from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.encoding import check_value_count, decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     MAX_BATCH_PACKETS,
@@ -86,6 +86,7 @@ def decode_packet(data: bytes) -> MessagePacket:
     Raises ProtocolError for invalid encoding, version or shape.
     """
     signed = signing.parse_signed_object(data, MAX_ENVELOPE_BYTES - keys.SIGNATURE_BYTES)
+    check_value_count(signed.body)
     value = decode(signed.body, MAX_ENVELOPE_BYTES)
     validation.check_fields(value, _HEADER_FIELDS, allow_extra=True)
     validation.check_version(value, f"{value['kind']}")
@@ -173,6 +174,7 @@ def encode_packet_batch(packets: list[bytes]) -> bytes:
 
 def decode_packet_batch(data: bytes) -> list[bytes]:
     """Decode a batch of packets. Raises ProtocolError if it is malformed."""
+    check_value_count(data)
     packets: list[bytes] = decode(data, MAX_PACKET_BATCH_BYTES)
     _BATCH(packets, "packets")
     return packets
@@ -188,6 +190,7 @@ def encode_delivery_results(results: list[tuple[str, bytes]]) -> bytes:
 
 def decode_delivery_results(data: bytes) -> list[tuple[str, bytes]]:
     """Decode the (status, data) result for each delivered packet. Raises ProtocolError if malformed."""
+    check_value_count(data)
     results = decode(data, MAX_PACKET_BATCH_BYTES)
     _RESULTS(results, "results")
     return [(status, detail) for status, detail in results]

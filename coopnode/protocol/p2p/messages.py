@@ -14,7 +14,7 @@ import msgpack
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
-from coopnode.protocol.encoding import unpack
+from coopnode.protocol.encoding import check_value_count, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
     MAX_COLLECTIONS,
@@ -468,6 +468,7 @@ def decode_wire_message(data: bytes) -> WireMessage:
     """
     if len(data) > MAX_MESSAGE_BYTES:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"the message exceeds {MAX_MESSAGE_BYTES} bytes")
+    check_value_count(data)
     row = unpack(data)
     if type(row) is not list or not row or type(row[0]) is not int:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "a message must be a list that starts with its type number")

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -225,6 +226,7 @@ class PeerSession:
         self.handshake_proof = b""
         """The peer's signed handshake. Shown to another node with the same identity, it proves that there are two."""
         self._deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS
+        self._verified_log: dict[bytes, IdentityStatement] = {}
         self._remote_hello: HelloMessage | None = None
         self._remote_identity: MemberIdentity | None = None
         self._local_hello = HelloMessage(
@@ -237,6 +239,13 @@ class PeerSession:
         self.state = SessionState.HELLO
         if role is SessionRole.DIALER:
             self._write(self._local_hello)
+
+    def prepare_hello(self, data: bytes) -> None:
+        """Verify the signatures in a hello ahead of `receive`, which reports any error. May run on another thread."""
+        with suppress(ProtocolError):
+            hello = self._backend.decode_message(data)
+            for entry in hello.log if isinstance(hello, HelloMessage) else ():
+                self._verified_log[entry] = self._backend.decode_identity(entry)
 
     def receive(self, data: bytes, now_ms: int) -> list[SessionEvent]:
         """Process one wire message and return the resulting events. Invalid input never raises."""
@@ -382,7 +391,7 @@ class PeerSession:
             raise ProtocolError(RejectionReason.WRONG_COOP, "the peer belongs to a different co-op")
         if hello.instance == self._local.instance:
             raise ProtocolError(RejectionReason.SAME_NODE, "this node connected to itself")
-        log = [self._backend.decode_identity(data) for data in hello.log]
+        log = [self._verified_log.get(data) or self._backend.decode_identity(data) for data in hello.log]
         identity = crypto_identity.resolve_identity(
             log, hello.member_id, self._local.get_recorded_identity_id(hello.member_id)
         )

@@ -15,7 +15,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
-from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.encoding import check_value_count, decode, encode
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES
 from coopnode.protocol.p2p.message_fields import IDENTITY_LOG
 
@@ -58,6 +58,7 @@ def _sign_proof(
 
 def decode_listener_proof(data: bytes) -> ListenerProof:
     """Decode the first message of a tunnel. Raises ProtocolError if it or one of its statements is invalid."""
+    check_value_count(data)
     member_id, log, signature = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _PROOF_ROW)
     return ListenerProof(member_id, tuple(map(identity.decode_identity_statement, log)), signature)
 

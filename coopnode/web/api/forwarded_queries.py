@@ -18,6 +18,8 @@ from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
 from coopnode.p2p.query_forwarding import MAX_LISTINGS_PER_REQUEST
 from coopnode.protocol.catalog import proved_records
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.encoding import check_value_count
+from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 from coopnode.web.api.chain_and_joining import require_roster_entry
 from coopnode.web.api.endpoints import MSGPACK
@@ -35,8 +37,10 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
     async def parse_request(request: web.Request, body_type: type[T]) -> T:
         require_roster_entry(node, request, is_current=True)
         try:
-            return msgspec.msgpack.decode(await request.read(), type=body_type)
-        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            data = await request.read()
+            check_value_count(data)
+            return msgspec.msgpack.decode(data, type=body_type)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, ProtocolError) as error:
             raise InvalidInputError("Invalid message: {detail}.", detail=str(error), code="malformed") from error
 
     async def search(request: web.Request) -> web.Response:

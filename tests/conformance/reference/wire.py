@@ -120,9 +120,15 @@ MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
 }
 
 
+def count_elements(value: Any) -> int:
+    children = [*value, *value.values()] if type(value) is dict else value if type(value) is list else []
+    return 1 + sum(map(count_elements, children))
+
+
 def parse_message(data: bytes) -> list[Any]:
     require(len(data) <= 2**21, "too_large")
     value, _ = decode_lenient(data)
+    require(count_elements(value) <= 32_768, "too_large")
     require(type(value) is list and bool(value) and type(value[0]) is int, "wrong_shape")
     require(value[0] in MESSAGE_SCHEMAS, "unknown_kind")
     checks = MESSAGE_SCHEMAS[value[0]]

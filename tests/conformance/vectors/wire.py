@@ -205,6 +205,8 @@ def build_wire_message_vectors() -> list[Vector]:
     add_case("two messages", "one a frame", encode([20, 1]) * 2, "trailing")
     add_case("cut", "the end is missing", encode([20, 1])[:-1], "truncated")
     add_case("reserved", "c1", b"\xc1", "malformed")
+    vectors.append(make_vector("most values", "32768 values", "message", "wrong_shape", data="dc7fff cc14*32767"))
+    vectors.append(make_vector("too many values", "32769 values", "message", "too_large", data="dc8000 14*32768"))
     vectors.append(make_vector("very deep", "2000 lists", "message", "too_deep", data="91*2000 c0"))
     vectors.append(make_vector("too large", "a byte more than 2 MiB", "message", "too_large", data="00*2097153"))
     return vectors

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tracemalloc
 import zlib
 from typing import Any
+from unittest.mock import patch
 
 import msgpack
 import pytest
@@ -12,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.protocol import encoding
-from coopnode.protocol.encoding import decode, deflate, encode, inflate
+from coopnode.protocol.encoding import decode, deflate, encode, inflate, unpack
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_INT, MIB
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
@@ -194,11 +195,22 @@ def test_unexpected_msgpack_error_is_reported_as_malformed(monkeypatch: pytest.M
         encoding.unpack(b"\x01")
 
 
+@pytest.mark.parametrize(
+    ("ending", "reason"), [(b"", "truncated"), (b"\xc1", "malformed"), (b"\x91" * 100_000, "too_deep")], ids=len
+)
+def test_arrays_without_their_elements_are_not_allocated(ending: bytes, reason: str) -> None:
+    with patch("msgpack.unpackb", side_effect=AssertionError), pytest.raises(ProtocolError, match=reason):
+        unpack(b"\xdc\x20\x00" * 100 + bytes(9_000) + ending)
+
+
+def test_long_value_with_trailing_bytes_is_rejected() -> None:
+    with pytest.raises(ProtocolError, match="trailing"):
+        unpack(bytes(300))
+
+
 def test_values_are_counted_without_decoding() -> None:
     data = msgpack.packb([[0] * 20, {"a": b"\x91" * 99}, dict.fromkeys(range(20))])
-    encoding.check_value_count(data, 66)
+    for length in range(len(data) + 1):
+        encoding.check_value_count(data[:length], 66)
     with raises_rejection(RejectionReason.TOO_LARGE):
         encoding.check_value_count(data, 65)
-    for length in range(len(data)):
-        with raises_rejection(RejectionReason.MALFORMED):
-            encoding.check_value_count(data[:length], 66)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -667,3 +668,13 @@ def test_member_with_key_recovered_by_vote_is_accepted() -> None:
         dialer_session, listener_session = make_sessions(dialer, host)
         pump(dialer_session, listener_session)
         assert (listener_session.state is SessionState.OPEN) is is_accepted
+
+
+def test_prepared_hello_is_not_verified_again() -> None:
+    dialer, listener = make_sessions()
+    (hello,) = dialer.data_to_send()
+    for data in (b"\xc1", b"\x92\x14\x01", hello):
+        listener.prepare_hello(data)
+    with patch("coopnode.protocol.crypto.keys.verify_signature", side_effect=AssertionError):
+        listener.receive(hello, 0)
+    assert listener.state is SessionState.PROOF
