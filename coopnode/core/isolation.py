@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
@@ -18,6 +18,8 @@ from coopnode.storage.tables.jobs import JobRow
 if TYPE_CHECKING:
     from coopnode.core.context import NodeContext
     from coopnode.core.post_commit import PostCommit
+
+T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -44,13 +46,16 @@ def isolate(tx: Transaction) -> Iterator[ItemOutcome]:
     tx.end_savepoint(roll_back=outcome.error is not None)
 
 
-@contextmanager
-def set_aside_on_error(tx: Transaction, item_id: bytes, member_id: bytes, now_ms: int) -> Iterator[None]:
-    """Isolate the work of consensus on one message or poll, and report it under its author if it fails."""
+def try_consensus_item(
+    tx: Transaction, item_id: bytes, member_id: bytes, now_ms: int, work: Callable[[], T]
+) -> T | None:
+    """Run the work of consensus on one message or poll. If it raises, report it under its author and return None."""
     with isolate(tx) as outcome:
-        yield
-    if outcome.error is not None:
-        set_aside(tx, CONSENSUS_JOB, item_id.hex(), outcome.error, now_ms, member_id=member_id)
+        result = work()
+    if outcome.error is None:
+        return result
+    set_aside(tx, CONSENSUS_JOB, item_id.hex(), outcome.error, now_ms, member_id=member_id)
+    return None
 
 
 def _ingest_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:

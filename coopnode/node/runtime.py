@@ -30,7 +30,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
-from coopnode.core.supervision import TaskWork, idle
+from coopnode.core.supervision import TaskWork, contain_errors, idle
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
@@ -69,7 +69,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
-from coopnode.storage import StorageError, StorageUnavailableError, Transaction
+from coopnode.storage import StorageError, Transaction
 
 with lazy_imports():
     from coopnode.inventory.feeds import scheduler as feed_scheduler
@@ -343,10 +343,8 @@ class NodeRuntime:
             for entry, (results, post_commit) in zip(batch, batch_results, strict=True):
                 if not entry.future.done():
                     entry.future.set_result(results)
-                try:
+                with contain_errors():  # committed, so the other callers still need their results
                     await self.run_post_commit(post_commit, entry.source, pushed=entry.pushed)
-                except StorageUnavailableError as error:  # committed, so the other callers still need their results
-                    log.warning("%s", error)
 
     # Host interface for gossip and sync
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from coopnode.catalog.schemas import PriceSchema, RfqSchema
+from coopnode.catalog.seller_share import share_first_page
 from coopnode.shopping import labels, pack_counts
 from coopnode.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.shopping.models import get_line_key
@@ -122,7 +123,12 @@ def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> Lis
         reasons=tuple(labels.describe_reasons(product)),
         missing_words=product.missing_words,
         seller_count=product.seller_count,
-        offers=tuple(_serialize_offer(offer, required) for offer in product.offers[:MAX_OFFERS]),
+        offers=tuple(
+            _serialize_offer(offer, required)
+            for offer in share_first_page(product.offers, MAX_OFFERS, lambda offer: offer.listing["member"])[
+                :MAX_OFFERS
+            ]
+        ),
     )
 
 

@@ -330,7 +330,8 @@ class SearchIndexer:
         for collection in changed.keys() - {LISTING, STOCK, PROFILE} if stream.number == STREAM_PUBLIC else ():
             self._check_rows(stream, collection, changed[collection].put)
             for chunk_id in islice(chain(changed[collection].new_chunks, changed[collection].replaced_chunks), 1):
-                self._check_rows(stream, collection, self._database.read(_get_chunk_records, chunk_id) or {})
+                rows = self._database.read(_get_chunk_records, chunk_id)
+                self._check_rows(stream, collection, rows or {})
         if not self._dirty.is_set():  # otherwise the commit does it
             self._skipped.save()
 

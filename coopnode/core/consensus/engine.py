@@ -27,7 +27,7 @@ from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.core.isolation import BLOCK_JOB, CONSENSUS_JOB, isolate, set_aside_on_error
+from coopnode.core.isolation import BLOCK_JOB, CONSENSUS_JOB, isolate, try_consensus_item
 from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
@@ -465,9 +465,8 @@ class ConsensusEngine:
     def _can_accept(self, ctx: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
         """Return whether a valid block proposal also agrees with this node's clock, ballots, heartbeats and keys."""
         block = rounds.get_block(block_id)
-        with set_aside_on_error(ctx.tx, block_id, block.leader, ctx.now_ms):
-            return self._agrees_with(ctx, rounds, block)
-        return False
+        check = partial(self._agrees_with, ctx, rounds, block)
+        return bool(try_consensus_item(ctx.tx, block_id, block.leader, ctx.now_ms, check))
 
     def _agrees_with(self, ctx: ValidationContext, rounds: ConsensusRounds, block: blocks.Block) -> bool:
         try:

@@ -7,11 +7,12 @@ See protocol/spec/consensus.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import TypeVar
 
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, list_withdrawals
-from coopnode.core.isolation import CONSENSUS_JOB, set_aside_on_error
+from coopnode.core.isolation import CONSENSUS_JOB, try_consensus_item
 from coopnode.core.jobs import set_aside
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
@@ -74,14 +75,12 @@ def set_action_aside(ctx: ValidationContext, action: Action, error: Exception) -
 
 
 def for_each_poll(
-    ctx: ValidationContext, polls: Iterable[PollState], work: Callable[[PollState], Iterable[T]]
+    ctx: ValidationContext, polls: Iterable[PollState], work: Callable[[PollState], Iterator[T]]
 ) -> Iterator[T]:
-    """Yield the results of *work* for each poll. A poll for which it raises is reported and delays no other."""
+    """Run the generator *work* for each poll. A poll for which it raises is reported and delays no other."""
     for poll in polls:
-        results: list[T] = []
-        with set_aside_on_error(ctx.tx, poll.poll_id, poll.proposal.member_id, ctx.now_ms):
-            results = list(work(poll))
-        yield from results
+        collect = partial(list, work(poll))
+        yield from try_consensus_item(ctx.tx, poll.poll_id, poll.proposal.member_id, ctx.now_ms, collect) or ()
 
 
 def iter_candidate_actions(

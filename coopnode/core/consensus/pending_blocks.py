@@ -7,9 +7,10 @@ This is a cache, rebuilt from stored statements after a restart, a finalized blo
 from __future__ import annotations
 
 import logging
+from functools import partial
 
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.core.isolation import set_aside_on_error
+from coopnode.core.isolation import try_consensus_item
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import block_validation, blocks
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
@@ -111,9 +112,8 @@ class ConsensusRounds:
         return [tuple(sorted(pair, key=lambda statement: statement.statement_id)) for pair in pairs]  # type: ignore[misc]
 
     def _add_or_discard(self, ctx: ValidationContext, statement: SignedStatement) -> bool:
-        with set_aside_on_error(ctx.tx, statement.statement_id, statement.member_id, ctx.now_ms):
-            return self._add_statement(statement)
-        return True
+        add = partial(self._add_statement, statement)
+        return try_consensus_item(ctx.tx, statement.statement_id, statement.member_id, ctx.now_ms, add) is not False
 
     def _add_statement(self, statement: SignedStatement) -> bool:
         """Process a block proposal or vote. Return False if it must be retried later."""

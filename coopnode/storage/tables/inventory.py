@@ -221,7 +221,7 @@ _LISTING_DECODER, _STOCK_DECODER = msgspec.msgpack.Decoder(_IndexedListing), msg
 def _decode(decoder: msgspec.msgpack.Decoder[T], value: bytes | None) -> T | None:
     try:
         return None if value is None else decoder.decode(value)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None  # an invalid record counts as absent
 
 

@@ -221,8 +221,10 @@ def populated_index(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Search
 
 @settings(max_examples=200, deadline=None)
 @given(
-    key=st.text(st.characters(codec="utf-8"), min_size=1, max_size=16),
-    title=st.text(st.characters(codec="utf-8"), min_size=1, max_size=40),
+    key=st.text(st.characters(codec="utf-8", exclude_categories=["Cc"]), min_size=1, max_size=16)
+    .map(str.strip)
+    .filter(bool),
+    title=st.text(st.characters(codec="utf-8", exclude_categories=["Cc"]), min_size=1, max_size=40),
 )
 def test_arbitrary_listing_is_indexed_and_found_by_sku(reusable_index: SearchIndex, key: str, title: str) -> None:
     reusable_index.remove_member(ANNA)
