@@ -10,13 +10,21 @@ from coopnode.core.jobs import JobKind
 
 with lazy_imports():
     from coopnode.accounts.standing_orders import scheduler as standing_order_scheduler
+    from coopnode.catalog import skipped_records
+    from coopnode.core import isolation
     from coopnode.inventory import product_states
     from coopnode.inventory.feeds import sales_writeback
     from coopnode.node import http_jobs
     from coopnode.node.notifications import delivery as notifications
+    from coopnode.p2p.messaging import send_receive
+    from coopnode.p2p.sync import scheduler as sync_scheduler
     from coopnode.sales.payments import stripe_reconciler
 
 _JOB_MODULES: dict[str, ModuleType] = {
+    **dict.fromkeys(("block", "consensus", "gossip"), isolation),
+    **dict.fromkeys(("inbox", "outbox", "thread"), send_receive),
+    "record": skipped_records,
+    "sync": sync_scheduler,
     "price_change": product_states,
     "standing_order": standing_order_scheduler,
     **dict.fromkeys(("alert", "email", "notification_email", "notification_webhook", "sign_in_email"), notifications),

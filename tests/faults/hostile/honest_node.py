@@ -153,6 +153,7 @@ class HonestNode:
 
         await self.wait_for("open a poll", lambda: has_state("open"))
         await self.http.perform(rpc(CastBallot), proposal=poll, choice="yes")
+        await self.exchange_gossip()  # The other tellers must have the ballot before the poll closes.
         self.coop.clock.ahead_ms += _VOTING_WINDOW_MS
         await self.wait_for("decide a vote", lambda: has_state("passed", "enacted"))
 
