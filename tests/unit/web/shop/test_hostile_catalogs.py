@@ -120,4 +120,4 @@ async def test_rival_stays_visible_wherever_the_catalog_is_searched(coop: LocalC
         assert '"wheat"' in (await shop.get("/api/v1/listings?q=flour")).text
         assert '"wheat"' in (await shop.request("POST", "/api/v1/shopping-lists/match", json={"text": "flour"})).text
         if fields:
-            assert ":wheat" in (await shop.request("POST", "/quick-order", data={"lines": f"{GTIN} 1"})).text
+            assert ":wheat" in (await shop.request("POST", "/quick-order", data={"text": f"{GTIN} 1"})).text
