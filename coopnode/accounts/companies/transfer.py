@@ -7,6 +7,7 @@ trusted: it passes the same checks as typed input, and gets new IDs on this node
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import defaultdict
 from contextlib import suppress
 from dataclasses import replace
@@ -37,6 +38,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.encoding import check_value_count
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.sales.cart import checkout
 from coopnode.sales.customers.accounts import announce_import, load_credentials
 from coopnode.sales.orders import company_keys
@@ -58,6 +60,7 @@ _Time = Annotated[int, Meta(ge=0, le=2**42)]
 _Seed = Annotated[bytes, Meta(min_length=keys.SEED_BYTES, max_length=keys.SEED_BYTES)]
 _Text = Annotated[str, Meta(max_length=purchases.MAX_NOTE_CHARS)]
 _EncodedList = Annotated[str, Meta(max_length=saved_details.MAX_LIST_CHARS)]
+_QUANTITY = re.compile(r"[0-9]{1,15}(\.[0-9]{1,6})?")
 _Json = Annotated[bytes, Meta(max_length=2**20)]
 
 
@@ -184,13 +187,25 @@ def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:
         with suppress(msgspec.DecodeError, UnicodeError, RecursionError, ProtocolError):
             check_value_count(data, MAX_ARCHIVE_VALUES)
             archive = msgspec.msgpack.decode(data, type=CompanyArchive)
-            for purchase in archive.purchases:
-                msgspec.json.decode(purchase.content, type=PurchaseRequest)
-            for content in archive.standing_orders:
-                msgspec.json.decode(content, type=StandingOrder)
-            if len({order.thread_id for order, _ in archive.orders}) == len(archive.orders):
+            if _is_within_limits(archive):
                 return archive
     raise InvalidInputError("This file is not an export of a company account, or it has too many entries.")
+
+
+def _is_within_limits(archive: CompanyArchive) -> bool:
+    """Check what the types cannot express. A quantity such as 1e999999999 would stop the process when it is used."""
+    contents = (*(purchase.content for purchase in archive.purchases), *archive.standing_orders)
+    if sum(content.count(b",") + content.count(b"[") for content in contents) > MAX_ARCHIVE_VALUES:
+        return False
+    requests = [msgspec.json.decode(purchase.content, type=PurchaseRequest).drafts for purchase in archive.purchases]
+    requests += [msgspec.json.decode(content, type=StandingOrder).drafts for content in archive.standing_orders]
+    orders = [[quantity for _sku, quantity in draft.items] for drafts in requests for draft in drafts]
+    orders += [[line.quantity for line in order.lines] for order, _documents in archive.orders]
+    return (
+        len({order.thread_id for order, _documents in archive.orders}) == len(archive.orders)
+        and all(len(quantities) <= 2 * MAX_ORDER_LINES for quantities in orders)
+        and all(_QUANTITY.fullmatch(str(quantity)) for quantities in orders for quantity in quantities)
+    )
 
 
 def import_company(

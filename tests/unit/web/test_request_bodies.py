@@ -35,7 +35,7 @@ async def split_into_bytes(data: bytes) -> AsyncIterator[bytes]:
 async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
     nested, upload = nest_in_mime(HttpInput("POST", ""), "related", 300, 100_000), encode_upload(b"flour;2")
     with closing(LocalCoop(tmp_path)) as coop:
-        async with running_node(*coop.create("Mill")) as shop:
+        async with running_node(coop.create("Mill")[0]) as shop:
             for path, content_type, body, expected in (
                 ("/punchout/cxml", nested.content_type, nested.body, "malformed"),
                 ("/punchout/cxml", XML, b"<cXML%b/>" % ATTRIBUTES, "too many elements"),

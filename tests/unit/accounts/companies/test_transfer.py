@@ -126,3 +126,27 @@ def test_second_import_adds_later_purchases_and_keeps_invoices(env: CompanyEnvir
         _summaries, table, files = read_reports(moved)
         assert [row["total"] for row in csv.DictReader(io.StringIO(table))] == ["2.50", "20.00", "10.00", "5.00"]
         assert len(files) == 3
+
+
+def test_file_that_would_be_expensive_to_use_is_refused(
+    env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    env.buy_flour(ADMIN, 4)
+    env.shop.send_event("anna", env.list_sales()[0]["id"], "invoice")
+    fields = msgspec.msgpack.decode(env.call(transfer.export_company, env.user_ids[ADMIN]))
+    ((order, documents),) = fields["orders"]
+    huge_order = order | {"lines": [order["lines"][0] | {"quantity": "1e999999999"}]}
+    for change in (
+        {"orders": [(huge_order, documents)]},
+        {"orders": fields["orders"] * 2},
+        {"users": fields["users"] * 201},
+        {"unknown": [0] * transfer.MAX_ARCHIVE_VALUES},
+    ):
+        file = transfer.encrypt_archive(
+            env.shop.net["bert"].context.env, msgspec.msgpack.encode(fields | change), PASSPHRASE
+        )
+        with pytest.raises(NodeError, match="too many entries"):
+            transfer.decrypt_archive(file, PASSPHRASE)
+    monkeypatch.setattr(spend, "MAX_ZIP_BYTES", 5_000)
+    with pytest.raises(NodeError, match="too many invoices"):
+        read_reports(env)
