@@ -365,6 +365,35 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/common/config.py",
+        (
+            "if not _needs_host(name, value)}",
+            "}",
+            "unit/node/hosting/test_restrictions.py::test_imported_settings_count_only_if_the_host_grants_them",
+        ),
+    ),
+    *_in_file(
+        "coopnode/inventory/feeds/models.py",
+        (
+            "if context.is_tenant else",
+            "if False else",
+            "unit/node/hosting/test_restrictions.py::test_imported_feeds_reach_neither_files_nor_the_private_network",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/request_bodies.py",
+        ("self.line_count += 1", "pass", "unit/web/test_request_bodies.py::test_requests_over_a_limit_are_refused"),
+        (
+            "RuntimeWarning, ValueError, ",
+            "",
+            "faults/hostile/test_anonymous_client.py::test_no_anonymous_request_stops_the_node",
+        ),
+    ),
+    *_in_file(
+        "coopnode/common/xml.py",
+        ("depth > MAX_DEPTH or ", "", "unit/web/test_request_bodies.py::test_files_over_a_limit_are_refused"),
+    ),
+    *_in_file(
         "coopnode/inventory/feeds/http_client.py",
         (
             "frozenset(AddressKind) if allow_private and is_same_origin else redirect_kinds",
