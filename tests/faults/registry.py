@@ -15,7 +15,7 @@ from tests.faults import (
     simulation,
     soak,
 )
-from tests.faults.hostile import anonymous_client
+from tests.faults.hostile import anonymous_client, dishonest_member
 from tests.faults.suite import RegisteredSuite
 from tests.fuzz import runner
 
@@ -28,6 +28,7 @@ SUITES: tuple[RegisteredSuite, ...] = (
     RegisteredSuite("io-errors", io_errors.run, 2),
     RegisteredSuite("fuzzing", runner.run, 3),
     RegisteredSuite("anonymous", anonymous_client.run, 3),
+    RegisteredSuite("dishonest", dishonest_member.run, 3),
     RegisteredSuite("simulation", simulation.run, 2),
     RegisteredSuite("soak", soak.run, 2),
     RegisteredSuite("availability", availability.run, 2),

@@ -79,7 +79,7 @@ def for_each_poll(
 ) -> Iterator[T]:
     """Run the generator *work* for each poll. A poll for which it raises is reported and delays no other."""
     for poll in polls:
-        collect = partial(list, work(poll))
+        collect: Callable[[], list[T]] = partial(list, work(poll))
         yield from try_consensus_item(ctx.tx, poll.poll_id, poll.proposal.member_id, ctx.now_ms, collect) or ()
 
 

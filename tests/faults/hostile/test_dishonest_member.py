@@ -1,0 +1,69 @@
+"""A short run of the dishonest member, the completeness of its seeds, and its answers to a light node."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from random import Random
+from typing import Any, get_args
+
+import msgspec
+import pytest
+
+from coopnode.catalog.forwarded_searches import AnySearch
+from coopnode.catalog.search_service import SearchService
+from coopnode.node import registry
+from coopnode.protocol.catalog import office_records, records
+from coopnode.protocol.goal_rooms.changes import ChangeKind
+from coopnode.protocol.governance.statements import STATEMENT_SCHEMAS
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.p2p.messages import MESSAGE_TYPES
+from tests.faults.hostile import member_seeds as seeds
+from tests.faults.hostile.dishonest_member import attack
+from tests.faults.hostile.member_attacks import SEARCHES
+from tests.faults.hostile.value_mutations import mutate
+from tests.unit.p2p.test_query_forwarding import get, run_shops
+
+ANSWER_ROUNDS = 40
+
+
+def test_every_type_has_a_valid_seed() -> None:
+    rows = seeds.list_records(bytes(20), bytes(20), 1)
+    for collection, key, value in rows:
+        records.encode_record(collection, key.format(0).encode(), value)
+    assert {row[0] for row in rows} == {*records._SCHEMAS, *records.MEMBERS_ONLY_COLLECTIONS, *office_records._SCHEMAS}
+    assert seeds.load_statements().keys() == STATEMENT_SCHEMAS.keys()
+    assert seeds.load_wire_messages().keys() == MESSAGE_TYPES.keys()
+    assert dict(seeds.list_direct_messages(bytes(20), bytes(20), "")).keys() == registry._load_message_handlers().keys()
+    assert seeds.load_order_events().keys() == set(OrderEventKind)
+    assert {change["type"] for change in seeds.load_room_changes().values()} == set(ChangeKind)
+    assert set(map(type, SEARCHES)) == set(get_args(AnySearch))
+
+
+@pytest.mark.self_hosted
+@pytest.mark.timeout(600)
+async def test_node_keeps_working(tmp_path: Path) -> None:
+    report = await attack(tmp_path, inputs=800, seed=0)
+    assert report.failures == {}
+    assert set(+report.accepted) == registry._load_message_handlers().keys(), "messages must reach their handlers"
+
+
+async def test_mutated_search_answers_break_no_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    answer, rng, lies = SearchService.answer, Random(0), []
+
+    def lie(*arguments: Any) -> Any:
+        truth = msgspec.msgpack.decode(msgspec.msgpack.encode(answer(*arguments)))
+        lies.append(mutate([truth], rng, is_structural=True) or [None])
+        return lies[-1][0]
+
+    async with run_shops(tmp_path) as (_, anna, light, _):
+        monkeypatch.setattr(SearchService, "answer", lie)
+        listing = f"/listing/{anna.context.member_id.hex()}/H-1"
+        for number in range(ANSWER_ROUNDS):
+            for path in (
+                "/",
+                listing,
+                *(f"/api/v1/{name}" for name in ("products", "listings", "suggestions", "categories")),
+            ):
+                status, _ = await get(light, path, q=f"-x{number} nails")  # A new query each time avoids the caches.
+                assert status == 200, (path, lies[-1])
+    assert len(lies) > 4 * ANSWER_ROUNDS
