@@ -90,7 +90,7 @@ def list_shipping_terms(tx: Transaction, member_id: bytes) -> tuple[ShippingTerm
 
 
 def _iter_shipping_terms(tx: Transaction, stream: StreamId) -> Iterator[ShippingTerms]:
-    for key, value in sorted(tx.catalogs.iter_records(stream, POLICY)):
+    for key, value in sorted(tx.catalogs.list_bounded(stream, POLICY)):
         try:
             terms = parse_shipping_terms(key, records.decode_record(POLICY, key, value))
         except ProtocolError:

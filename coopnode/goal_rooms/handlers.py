@@ -320,25 +320,32 @@ def _serve_entry_request(
 
 def _run_maintenance(mailbox: MessageBox) -> None:
     """Run periodic goal room tasks: post updates and reminders, send unsent log entries, request missing ones."""
-    offers.post_order_updates(mailbox)
-    reminders.send_due_reminders(mailbox)
-    erasure.erase_expired_guests(mailbox)
-    key_announcements.announce_key_rotation(mailbox)
+    for task in (
+        offers.post_order_updates,
+        reminders.send_due_reminders,
+        erasure.erase_expired_guests,
+        key_announcements.announce_key_rotation,
+    ):
+        with mailbox.isolate(ROOM_ENTRY_KIND, part=task.__name__):
+            task(mailbox)
     rooms, now_ms, own_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), mailbox.context.member_id
     for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():
-        service.run_new_entries_hooks(mailbox, room_id, ())
-        loaded, causal_order = service.load_room(mailbox.tx, room_id)
-        is_invited = (
-            loaded is not None
-            and incoming_entry_limits.get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
-        )
-        if not is_invited and rooms.get_received_ms(room_id) < now_ms - UNJOINED_ROOM_TTL_MS:
-            rooms.delete_room(room_id)  # We were never invited, or no peer has the first entry.
-        elif causal_order.missing or files.list_missing_parts(mailbox.tx, loaded):
-            candidates = rooms.list_holders(room_id) if loaded is None else visibility.get_active_members(loaded.room)
-            others = sorted(set(candidates) - {own_id})
-            if others:
-                _request_missing_entries(mailbox, room_id, others[now_ms // REQUEST_RETRY_MS % len(others)])
+        with mailbox.isolate(ROOM_ENTRY_KIND, part=room_id.hex()):
+            service.run_new_entries_hooks(mailbox, room_id, ())
+            loaded, causal_order = service.load_room(mailbox.tx, room_id)
+            is_invited = (
+                loaded is not None
+                and incoming_entry_limits.get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
+            )
+            if not is_invited and rooms.get_received_ms(room_id) < now_ms - UNJOINED_ROOM_TTL_MS:
+                rooms.delete_room(room_id)  # We were never invited, or no peer has the first entry.
+            elif causal_order.missing or files.list_missing_parts(mailbox.tx, loaded):
+                candidates = (
+                    rooms.list_holders(room_id) if loaded is None else visibility.get_active_members(loaded.room)
+                )
+                others = sorted(set(candidates) - {own_id})
+                if others:
+                    _request_missing_entries(mailbox, room_id, others[now_ms // REQUEST_RETRY_MS % len(others)])
 
 
 HANDLERS = {

@@ -179,13 +179,13 @@ class MessageBox:
                     self.dispatch(kind, thread_id)
 
     @contextmanager
-    def isolate(self, kind: str, thread_id: bytes = b"") -> Iterator[None]:
-        """Undo background work on one thread, or a handler's periodic work, if it raises, and set it aside."""
+    def isolate(self, kind: str, thread_id: bytes = b"", *, part: str = "") -> Iterator[None]:
+        """Undo work on one thread, or a *part* of a handler's periodic work, if it raises, and set it aside."""
         earlier, self.post_commit = self.post_commit, PostCommit()
         with self.context.isolate(self.tx) as outcome:
             yield
             earlier.merge(self.post_commit)
-        self.post_commit, key = earlier, f"{kind} {thread_id.hex()}".strip()
+        self.post_commit, key = earlier, f"{kind} {thread_id.hex()} {part}".strip()
         if outcome.error is None:
             self.tx.jobs.delete(kind=THREAD_JOB.name, key=key)
             return
@@ -429,7 +429,7 @@ def require_can_send(context: NodeContext) -> None:
 
 
 def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
-    mailbox, (kind, _, thread) = MessageBox(tx, context), job.key.partition(" ")
+    mailbox, (kind, thread, *_) = MessageBox(tx, context), f"{job.key} ".split(" ")
     if not thread:
         MESSAGE_HANDLERS.load()[kind].process_pending(mailbox)
     elif not tx.messages.is_thread_deleted(bytes.fromhex(thread)):

@@ -108,7 +108,7 @@ class SellerTerms:
         if self.is_own:
             rows = own_records.get_own_records(self._tx, self._context, DISCOUNT)
         else:
-            rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_MEMBERS), DISCOUNT))
+            rows = dict(self._tx.catalogs.list_bounded(StreamId(self.member_id, STREAM_MEMBERS), DISCOUNT))
         limited = sorted(rows.items())[:MAX_DISCOUNT_RULES]
         return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
 
@@ -136,7 +136,7 @@ class SellerTerms:
         if self.is_own:
             rows = own_records.get_own_records(self._tx, self._context, POLICY)
         else:
-            rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_PUBLIC), POLICY))
+            rows = dict(self._tx.catalogs.list_bounded(StreamId(self.member_id, STREAM_PUBLIC), POLICY))
         parsed = (_parse_record(POLICY, key, row) for key, row in sorted(rows.items()))
         return [record for record in parsed if record is not None and record["kind"] == kind]
 

@@ -20,6 +20,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.trade_accounts import TRADE_ACCOUNT
 from coopnode.sales.customers.notifications import TradeEvent, notify_seller
 from coopnode.sales.invoices import collective, issuing, requirements
 from coopnode.sales.invoices.issuing import InvoiceDraft
@@ -64,12 +65,13 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
         key = f"{_FAILED_KEY} {customer_id.hex()}"
         if tx.meta.get_int(key) == now_ms // DAY_MS:
             continue
-        if problems := issue_invoices(mailbox, customer_id, month_ms).problems:
-            log.warning("A monthly invoice is incomplete: %s", problems[0])
-            tx.meta.set_int(key, now_ms // DAY_MS)
-            if (account := tx.trade_accounts.get(context.member_id, customer_id)) is not None:
-                notify_seller(mailbox, account, TradeEvent.INVOICE_FAILED)
-        return
+        with mailbox.isolate(TRADE_ACCOUNT, part=f"monthly invoice {customer_id.hex()}"):
+            if problems := issue_invoices(mailbox, customer_id, month_ms).problems:
+                log.warning("A monthly invoice is incomplete: %s", problems[0])
+                tx.meta.set_int(key, now_ms // DAY_MS)
+                if (account := tx.trade_accounts.get(context.member_id, customer_id)) is not None:
+                    notify_seller(mailbox, account, TradeEvent.INVOICE_FAILED)
+            return
 
 
 def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRun:

@@ -25,7 +25,7 @@ from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.amendments import preview_amendment
-from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import (
     FOR_GROUP_BUY,
     GROUP_BUY,
@@ -154,7 +154,8 @@ def advance_group_buys(mailbox: MessageBox) -> None:
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
             queries.publish_group_buy(mailbox, key, None)
         elif group_buy.status is not GroupBuyStatus.BOUGHT:  # from then on, only messages change anything
-            advance_group_buy(mailbox, key, group_buy)
+            with mailbox.isolate(ORDER_MESSAGE_KIND, part=f"group buy {key}"):
+                advance_group_buy(mailbox, key, group_buy)
 
 
 def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, *, must_divide: bool = False) -> None:

@@ -44,7 +44,7 @@ def load_texts(tx: Transaction, context: NodeContext, member_id: bytes) -> list[
     if member_id == context.member_id:
         rows = own_records.get_own_records(tx, context, LEGAL).items()
     else:
-        rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), LEGAL)
+        rows = tx.catalogs.list_bounded(StreamId(member_id, STREAM_PUBLIC), LEGAL)
     return [
         LegalText(kind.value, language, legal_texts.hash_text(text).hex(), text)
         for kind, translations in legal_texts.join_texts(rows).items()

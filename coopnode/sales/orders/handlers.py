@@ -246,7 +246,8 @@ def run_order_tasks(mailbox: MessageBox) -> None:
     notifications.purge_notifications(mailbox)
     if not mailbox.can_auto_reply:
         return
-    treasury_reporting.publish_accounts(mailbox)
+    with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
+        treasury_reporting.publish_accounts(mailbox)
     group_buy_service.advance_group_buys(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
     for deferred in mailbox.tx.orders.list_deferred():

@@ -92,7 +92,7 @@ def load_route_terms(tx: Transaction, member_id: bytes) -> list[PickupRouteTerms
     location = profile.get("place")
     if location is None:
         return []
-    for key, value in sorted(tx.catalogs.iter_records(stream, POLICY)):
+    for key, value in sorted(tx.catalogs.list_bounded(stream, POLICY)):
         record = _parse_record(POLICY, key, value)
         if record.get("kind") == PICKUP_ROUTE_KIND and "fee_minor" in record:
             start = GeoPointE7(location["lat_e7"], location["lon_e7"])

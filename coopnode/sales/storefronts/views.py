@@ -194,7 +194,7 @@ def _load_records(
     if member_id == context.member_id:
         rows = own_records.get_own_records(tx, context, collection)
     else:
-        rows = dict(tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), collection))
+        rows = dict(tx.catalogs.list_bounded(StreamId(member_id, STREAM_PUBLIC), collection))
     parsed = []
     for key, value in sorted(rows.items()):
         try:

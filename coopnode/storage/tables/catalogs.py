@@ -13,6 +13,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import islice
 
 from coopnode.protocol.catalog import records, trie
 from coopnode.protocol.catalog.chunks import CatalogDelta
@@ -29,6 +30,7 @@ from coopnode.storage.trie.scan import ScanBatch, scan_collection
 
 MAX_DELTA_BYTES = 8 * MIB
 """Size of the deltas retained per catalog. Peers that are further behind compare Merkle tries instead."""
+MAX_BOUNDED_RECORDS, MAX_BOUNDED_BYTES = 10_000, 4 * 1024 * 1024
 MAX_DELTA_COUNT = 4_096
 """Maximum number of catalog versions for which deltas are retained."""
 
@@ -260,6 +262,15 @@ class CatalogTable:
         state = self.get_stream(stream)
         if state is not None and collection in state.collections:
             yield from self._tries.iter_records(state.collections[collection].collection_id)
+
+    def list_bounded(self, stream: StreamId, collection: str) -> list[tuple[bytes, bytes]]:
+        """Like `iter_records`, for a small collection that pages read whole. Its author could publish millions."""
+        rows, size = [], 0
+        for row in islice(self.iter_records(stream, collection), MAX_BOUNDED_RECORDS):
+            if (size := size + len(row[1])) > MAX_BOUNDED_BYTES:
+                break
+            rows.append(row)
+        return rows
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
         """Return the catalog records in a storage chunk, or None if the chunk has since been replaced."""

@@ -23,7 +23,8 @@ from coopnode.p2p.messaging import outbox
 from coopnode.p2p.sync import deltas
 from coopnode.protocol.governance import actions
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.sales.orders import handlers
+from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.orders import handlers, treasury_reporting
 from coopnode.storage import StorageUnavailableError
 from tests.support.members import InMemoryCoop, sign_contact
 from tests.support.network import run_cluster, wait_until
@@ -153,6 +154,16 @@ def test_failing_thread_delays_no_other_timer(market: OrderEnvironment) -> None:
     market.net.clock.tick(11)
     market.post.run_maintenance("anna")
     assert get_failures(context) == set()
+
+
+def test_failing_part_of_periodic_work_delays_no_other(market: OrderEnvironment) -> None:
+    market.buy()
+    with (
+        failing(treasury_reporting, "publish_accounts", lambda _: True),
+        patch.object(group_buy_service, "advance_group_buys") as later,
+    ):
+        market.post.run_maintenance("anna")
+    assert (later.call_count, get_failures(market.net["anna"].context)) == (1, {("thread", b"")})
 
 
 async def test_failing_incoming_message_is_reported_and_not_acknowledged(market: OrderEnvironment) -> None:

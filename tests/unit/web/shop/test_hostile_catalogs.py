@@ -12,8 +12,10 @@ import pytest
 
 from coopnode.catalog.search import documents, indexer, stock_indexer
 from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.catalog.shipping_terms import list_shipping_terms
 from coopnode.catalog.skipped_records import RECORD_JOB, load_valid_counts
 from coopnode.core.context import NodeContext
+from coopnode.protocol.encoding import encode
 from coopnode.storage.tables.jobs import JobRow
 from tests.unit.web.harness import LocalCoop, listing_record, raw_listing_record, running_node, stock_record, wait_until
 
@@ -121,3 +123,14 @@ async def test_rival_stays_visible_wherever_the_catalog_is_searched(coop: LocalC
         assert '"wheat"' in (await shop.request("POST", "/api/v1/shopping-lists/match", json={"text": "flour"})).text
         if fields:
             assert ":wheat" in (await shop.request("POST", "/quick-order", data={"text": f"{GTIN} 1"})).text
+
+
+@pytest.mark.parametrize("limit", ["MAX_BOUNDED_RECORDS", "MAX_BOUNDED_BYTES"])
+def test_pages_read_a_bounded_part_of_a_sellers_policies(
+    coop: LocalCoop, monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    values = [encode({"kind": "shipping", "name": f"parcel {n}", "fee_minor": 1, "currency": "EUR"}) for n in range(9)]
+    coop.shops[1].publish_records(("policy", b"shipping/%d" % n, value) for n, value in enumerate(values))
+    coop.sync()
+    monkeypatch.setattr(f"coopnode.storage.tables.catalogs.{limit}", 3 * (len(values[0]) if "BYTES" in limit else 1))
+    assert len(coop.shops[0].context.database.read(list_shipping_terms, coop.shops[1].context.member_id)) == 3
