@@ -158,7 +158,7 @@ def _get_number_template(number_text: str, currency: str | None, language: str) 
 
     number, locale = Decimal(number_text), get_cldr_locale(language)
     pattern = locale.decimal_formats[None] if currency is None else locale.currency_formats["standard"]
-    if currency is not None and numbers.get_currency_symbol(currency, locale)[-1].isalpha():
+    if currency is not None and numbers.get_currency_symbol(currency, locale)[-1:].isalpha():
         # Babel does not apply CLDR's currency spacing, which separates a symbol that ends in a letter from the digits.
         pattern = numbers.parse_pattern(pattern.pattern.replace("¤#", "¤\u00a0#"))
     pattern = copy(pattern)

@@ -21,6 +21,7 @@ DAY_MS = 24 * 3600 * 1000
 MAX_YEARS = 30
 """How far from today a date may lie."""
 MAX_DIGITS = 15
+MAX_ROWS = 200
 LIST_FIELDS: Mapping[str, tuple[str, ...]] = {
     "metrics": ("name", "unit", "baseline", "target", "due", "method"),
     "lines": ("item", "quantity", "price", "tax"),
@@ -101,7 +102,10 @@ def get_list(form: ActionInput, name: str) -> Sequence[str]:
 def get_rows(form: ActionInput, name: str, pattern: re.Pattern[str], example: str) -> list[ActionInput]:
     """Return the nonempty rows of a list field as mappings. Lines of text are split by *pattern*."""
     value, rows = form.get(name, ()), []
-    for row in value.splitlines() if isinstance(value, str) else value:
+    entries = value.splitlines() if isinstance(value, str) else value
+    if len(entries) > MAX_ROWS:
+        raise InvalidInputError("A list can have at most {limit} items.", limit=MAX_ROWS)
+    for row in entries:
         line = "" if isinstance(row, Mapping) else " ".join(row.replace("→", "->").split())
         match = pattern.fullmatch(line) if len(line) <= _MAX_LINE_CHARS else None
         if line and match is None:

@@ -22,7 +22,7 @@ from coopnode.shopping.parser.models import ShoppingListLine
 MAX_LIST_ITEMS = 100
 """More than a household buys at once. Matching one item takes a few milliseconds."""
 _MAX_DECOMPRESSED_BYTES = 200_000
-_MAX_PREFERRED_PRODUCTS = 50
+MAX_PREFERRED_PRODUCTS = 50
 _MAX_LINK_VALUES = 20_000
 SerializedPreferences = dict[str, tuple[list[int], list[int]]]
 
@@ -91,7 +91,7 @@ def deserialize_preferences(value: object) -> dict[str, LinePreference]:
 
 def _parse_product_numbers(values: Iterable[object]) -> frozenset[int]:
     numbers = frozenset(value for value in values if type(value) is int and 0 <= value < 2**64)
-    if len(numbers) > _MAX_PREFERRED_PRODUCTS:
+    if len(numbers) > MAX_PREFERRED_PRODUCTS:
         raise ValueError("too many preferred products")
     return numbers
 

@@ -198,7 +198,7 @@ def _is_within_limits(archive: CompanyArchive) -> bool:
     if sum(content.count(b",") + content.count(b"[") for content in contents) > MAX_ARCHIVE_VALUES:
         return False
     requests = [msgspec.json.decode(purchase.content, type=PurchaseRequest).drafts for purchase in archive.purchases]
-    requests += [msgspec.json.decode(content, type=StandingOrder).drafts for content in archive.standing_orders]
+    requests += [tuple(msgspec.json.decode(content, type=StandingOrder).drafts) for content in archive.standing_orders]
     orders = [[quantity for _sku, quantity in draft.items] for drafts in requests for draft in drafts]
     orders += [[line.quantity for line in order.lines] for order, _documents in archive.orders]
     return (

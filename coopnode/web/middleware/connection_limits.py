@@ -14,6 +14,7 @@ from collections import OrderedDict, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass
 from functools import lru_cache, partial
+from typing import Any
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
@@ -217,6 +218,28 @@ class ConnectionLimiter:
 CONNECTION_LIMITER_KEY = web.AppKey("connections", ConnectionLimiter)
 
 
+class _PublicRunner(web.AppRunner):
+    """Replaces invalid UTF-8 in headers, which aiohttp keeps as lone surrogates that can be neither stored nor sent.
+
+    It is no error, since it may be in another application's cookie. Middleware would be too late for `Expect`.
+    """
+
+    async def setup(self) -> None:
+        await super().setup()
+        assert self.server is not None
+        create_request = self.server.request_factory
+
+        def create_clean_request(*args: Any) -> web.BaseRequest:
+            request = create_request(*args)
+            if all(map(str.isascii, request.headers.values())):
+                return request
+            return request.clone(
+                headers=[(name, text.encode(errors="replace").decode()) for name, text in request.headers.items()]
+            )
+
+        self.server.request_factory = create_clean_request
+
+
 def create_limited_runner(
     app: web.Application, config: NodeConfig, env: Environment, shutdown_timeout_s: float, tasks: TaskSupervisor
 ) -> web.AppRunner:
@@ -225,7 +248,7 @@ def create_limited_runner(
     app.middlewares.insert(0, limiter.create_middleware())
     limiter.proxies = app[TRUSTED_PROXIES_KEY] = parse_networks(config.trusted_proxies)
     limiter.per_minute = config.requests_per_minute
-    runner = web.AppRunner(
+    runner = _PublicRunner(
         app,
         access_log=None,
         shutdown_timeout=shutdown_timeout_s,

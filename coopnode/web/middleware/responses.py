@@ -227,27 +227,19 @@ async def validate_request_middleware(request: web.Request, handler: Handler) ->
         decoded = ""
     if not decoded or _BROKEN_ESCAPE.search(request.raw_path):
         raise InvalidInputError("The URL is not percent-encoded UTF-8.", code="bad_encoding")
-    request = _check_headers(request)
+    _check_headers(request)
     try:
         return await handler(request)
     finally:
         close_uploads(request)
 
 
-def _check_headers(request: web.Request) -> web.Request:
-    """Return the request with headers that are safe to parse and store. Raises NodeError."""
-    raw_headers = b"".join(map(b"".join, request.raw_headers))
-    if len(raw_headers) > MAX_HEADER_BYTES:
+def _check_headers(request: web.Request) -> None:
+    if sum(map(len, map(b"".join, request.raw_headers))) > MAX_HEADER_BYTES:
         raise web.HTTPRequestHeaderFieldsTooLarge
     for name, pattern in _HEADER_FORMATS.items():
         if not pattern.fullmatch(request.headers.get(name, "")):
             raise InvalidInputError("The {name} header is malformed or too long.", name=name)
-    if raw_headers.isascii():
-        return request
-    # aiohttp keeps invalid UTF-8 as lone surrogates. It may be in another application's cookie, so it is no error.
-    return request.clone(
-        headers=[(name, text.encode(errors="replace").decode()) for name, text in request.headers.items()]
-    )
 
 
 @web.middleware

@@ -158,7 +158,7 @@ def _get_text(form: MultiForm, name: str) -> str:
 
 def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
     """Return the product IDs in the form field `name`, which may be repeated."""
-    tokens = " ".join(form.get(name, ())).split()
+    tokens = " ".join(form.get(name, ())).split()[: shopping_models.MAX_PREFERRED_PRODUCTS]  # a page shows fewer
     return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
 
 

@@ -40,6 +40,8 @@ BATCH_SIZE = 2_500
 TARGET_INPUTS = 50_000
 _ATTEMPTS = 4
 _POLL_INTERVAL_S, _RESPONSE_TIMEOUT_S = 0.005, 90
+_LATE_ROUTE = re.compile(f"{DESTRUCTIVE_ROUTE.pattern}|company/punchout")
+"""These come last in a batch, because they invalidate the credentials in other requests."""
 _PLAIN_ROUTE = re.compile("/admin|/api/v1/admin|/static")
 """These give a stranger the same answer whatever they send, so they get fewer inputs."""
 
@@ -146,7 +148,7 @@ def _generate_batch(seeds: list[HttpInput], count: int, rng: Random, *, with_swe
     if with_sweep:
         first_seeds = {(seed.method, seed.route): seed for seed in reversed(seeds)}
         plan[:0] = [(seed, True) for seed in first_seeds.values()]
-    for seed, is_swept in sorted(plan, key=lambda step: bool(DESTRUCTIVE_ROUTE.search(step[0].route))):
+    for seed, is_swept in sorted(plan, key=lambda step: bool(_LATE_ROUTE.search(step[0].route))):
         if is_swept and not _PLAIN_ROUTE.match(seed.route):
             yield from (_renew_token(request, rng) for request in (seed, *http_mutations.sweep(seed)))
         yield http_mutations.mutate(_renew_token(seed, rng), rng)

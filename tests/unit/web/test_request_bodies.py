@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gzip
 import io
 from collections.abc import AsyncIterator
@@ -17,7 +18,8 @@ from coopnode.inventory.importers.xml_reader import XmlRecord, open_xml
 from coopnode.sales.bank.csv_reader import CsvLayout
 from coopnode.sales.bank.reader import read_statements
 from coopnode.sales.cart import quick_order
-from tests.faults.hostile.http_mutations import FORM, MULTIPART, XML, HttpInput, nest_in_mime
+from tests.faults.hostile.anonymous_client import AttackReport, HostileClient
+from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, HttpInput, nest_in_mime
 from tests.unit.web.harness import LocalCoop, running_node
 
 ATTRIBUTES = b"".join(b' a%d=""' % number for number in range(90_000))
@@ -46,6 +48,12 @@ async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
                 ("/quick-order", MULTIPART, encode_upload(b"a", count=33), "too many fields"),
                 ("/quick-order", MULTIPART, encode_upload(b"a,1\n" + b"," * 2**20), "too large"),
                 ("/quick-order", FORM, b"text=" + b"a" * 300_000, "must not exceed"),
+                (
+                    "/api/v1/rooms",
+                    JSON,
+                    b'{"name":"a","title":"a","goal":{"goal":"a","metrics":"%b"}}' % (b"a: 1\\n" * 201),
+                    "at most 200",
+                ),
                 ("/quick-order", FORM, b"a&" * 10_001, "too many fields"),
                 ("/quick-order", f"{FORM}; charset=punycode", b"text=a-", "malformed"),
                 ("/quick-order", FORM + "(" * 300, b"text=a", "Content-Type header"),
@@ -54,6 +62,21 @@ async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
                 response = await shop.request("POST", path, data=data, headers={"Content-Type": content_type})
                 assert expected in response.text, (path, content_type)
             assert (await shop.get("/", headers={f"X-{number}": "a" * 8_000 for number in range(5)})).status == 431
+            report, odd_requests = (
+                AttackReport(),
+                [
+                    HttpInput("GET", "/", headers={"Expect": "\udcff"}),
+                    HttpInput(
+                        "POST",
+                        "/list/plan",
+                        cookies=(("other", "\udcff"),),
+                        content_type=FORM,
+                        body=b"text=flour&near=52.5,13.4&optimize=1",
+                    ),
+                ],
+            )
+            await asyncio.to_thread(HostileClient(shop.url, report).send_all, odd_requests)
+            assert report.statuses == {417: 1, 200: 1}
 
 
 def test_files_over_a_limit_are_refused(tmp_path: Path) -> None:

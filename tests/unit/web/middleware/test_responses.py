@@ -172,9 +172,9 @@ async def test_compressed_request_body_is_rejected_unread(
 
     monkeypatch.setattr(ZLibDecompressor, "decompress_sync", record)
     if not defended:
-        runner = web.AppRunner
+        init = web.AppRunner.__init__
         monkeypatch.setattr(
-            web, "AppRunner", lambda *args, **kwargs: runner(*args, **kwargs | {"auto_decompress": True})
+            web.AppRunner, "__init__", lambda *args, **kwargs: init(*args, **kwargs | {"auto_decompress": True})
         )
     coop = LocalCoop(tmp_path)
     (shop,) = coop.create("Anna")
