@@ -129,6 +129,7 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     answer: T = msgspec.msgpack.decode(data, type=search.answer_type)
     if isinstance(answer, SearchResults) and not (
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
+        and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))
         and len(answer.facets) <= len(_FACET_VALUES)
         and all(facet.name in _FACET_VALUES and len(facet.counts) <= MAX_FACET_VALUES for facet in answer.facets)
         and all(

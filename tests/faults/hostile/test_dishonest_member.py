@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from random import Random
-from typing import Any, get_args
+from typing import Any, cast, get_args
 
 import msgspec
 import pytest
@@ -41,7 +42,7 @@ def test_every_type_has_a_valid_seed() -> None:
 
 @pytest.mark.self_hosted
 @pytest.mark.timeout(600)
-async def test_node_keeps_working(tmp_path: Path) -> None:
+async def test_node_outlives_signed_mutations(tmp_path: Path) -> None:
     report = await attack(tmp_path, inputs=800, seed=0)
     assert report.failures == {}
     assert set(+report.accepted) == registry._load_message_handlers().keys(), "messages must reach their handlers"
@@ -66,4 +67,8 @@ async def test_mutated_search_answers_break_no_page(tmp_path: Path, monkeypatch:
             ):
                 status, _ = await get(light, path, q=f"-x{number} nails")  # A new query each time avoids the caches.
                 assert status == 200, (path, lies[-1])
+        monkeypatch.setattr(
+            SearchService, "answer", lambda *arguments: replace(cast(Any, answer(*arguments)), currency="")
+        )
+        assert (await get(light, "/", q="nails"))[0] == 200
     assert len(lies) > 4 * ANSWER_ROUNDS

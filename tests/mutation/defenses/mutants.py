@@ -40,6 +40,32 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/catalog/search/documents.py",
+        (
+            "decode_record(LISTING, key, value)",
+            "msgspec.msgpack.decode(value)",
+            "unit/web/shop/test_hostile_catalogs.py::test_invalid_listings_take_no_place_and_are_not_counted",
+            "faults/hostile/test_dishonest_member.py::test_node_outlives_signed_mutations",
+        ),
+    ),
+    *_in_file(
+        "coopnode/catalog/seller_share.py",
+        (
+            "max(page_size // 5, min(page_size // 2, 4), 1)",
+            "page_size",
+            "unit/catalog/search/test_seller_share.py::test_rival_is_on_the_first_page_and_every_result_appears_once",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/isolation.py",
+        (
+            "if is_storage_failure(error):",
+            "if True:",
+            "unit/core/test_isolation.py::test_failing_gossip_item_is_undone_alone",
+            "unit/core/test_isolation.py::test_final_block_is_kept_through_a_restart_and_retried",
+        ),
+    ),
+    *_in_file(
         "coopnode/catalog/visibility.py",
         (
             'return not is_barred and "" not in self._skus.get(member_id, ())',
