@@ -64,17 +64,17 @@ def unpack(data: bytes) -> Value:
     Containers are counted while decoding large inputs, because 2 MB can encode two million empty lists that take 140 MB
     of memory.
     """
-    if len(data) > _MAX_UNSCANNED_BYTES:
-        _check_complete(data)
     # Decode timestamps as floats, which are rejected later. Timestamp objects are ten times slower to create.
     hooks: dict[str, Any] = {} if len(data) <= MAX_CONTAINERS else _make_container_limit_hooks()
     try:
+        if len(data) > _MAX_UNSCANNED_BYTES:
+            _check_complete(data)
         return msgpack.unpackb(
             data, raw=False, strict_map_key=False, use_list=True, ext_hook=_reject_extension, timestamp=1, **hooks
         )
     except msgpack.ExtraData as error:
         raise ProtocolError(RejectionReason.TRAILING, "unexpected bytes after the value") from error
-    except msgpack.StackError as error:
+    except (msgpack.StackError, RecursionError) as error:
         raise ProtocolError(RejectionReason.TOO_DEEP, "values are nested too deeply") from error
     except msgpack.FormatError as error:
         raise ProtocolError(RejectionReason.MALFORMED, "the data is not valid MessagePack") from error
@@ -93,8 +93,6 @@ def _check_complete(data: bytes) -> None:
     """Reject arrays that lack their elements. msgpack would allocate them all: 128 MB for a record of 16 kB."""
     try:
         _scan(data)
-    except RecursionError as error:
-        raise ProtocolError(RejectionReason.TOO_DEEP, "values are nested too deeply") from error
     except msgspec.DecodeError as error:
         if "truncated" in str(error):
             raise ProtocolError(RejectionReason.TRUNCATED, "the data ends in the middle of a value") from error
