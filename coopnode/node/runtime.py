@@ -158,7 +158,7 @@ class NodeRuntime:
         await self._trim_replica()
         await self.reachability.start()
         self._is_running = True
-        for name, work in (
+        tasks: tuple[tuple[str, TaskWork], ...] = (
             ("inventory", partial(run_inventory_tasks, self)),  # first, so that no order gets an expired price
             ("gossip ingest", self._run_ingest_loop),
             ("consensus and publishing", self._run_tick_loop),
@@ -178,7 +178,8 @@ class NodeRuntime:
             ("images", partial(image_gc.run_image_gc, self)),
             *periodic_tasks.list_periodic_tasks(self),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
-        ):
+        )
+        for name, work in tasks:
             self._start_task(name, work)
         if await self.read(lambda tx: tx.feeds.list_all()):
             self.feeds.wake()

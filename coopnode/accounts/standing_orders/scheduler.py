@@ -12,7 +12,6 @@ import dataclasses
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from http import HTTPStatus
 
 import msgspec
 
@@ -48,7 +47,7 @@ async def process_standing_order(host: JobHost, standing_id: bytes) -> None:
         try:
             await host.run_action(partial(advance_standing_order, context=context, standing_id=standing_id))
         except NodeError as error:
-            if error.status != HTTPStatus.SERVICE_UNAVAILABLE:  # which passes by itself
+            if error.status != 503:  # "service unavailable" passes by itself
                 await host.run_action(
                     partial(pause_standing_order, context=context, standing_id=standing_id, problem=error.message)
                 )

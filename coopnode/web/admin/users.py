@@ -43,7 +43,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        values = {**asdict(await node.execute(ListUsers())), "form": form, "errors": errors}
+        users = await node.execute(ListUsers())
+        values = {**asdict(users), "form": form, "errors": errors}
         return await admin.render_page(request, "admin/users.html", lambda *_: values, status=400 if errors else 200)
 
     async def render_invitation(request: web.Request, username: str) -> web.StreamResponse:
