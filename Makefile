@@ -66,15 +66,15 @@ run: $(VENV)/installed-runtime ## run your own node (ARGS='--port 8421')
 # Checks that CI runs. tests/conftest.py decides which tests are `slow`.
 
 .PHONY: test
-test: lint typecheck ## lint, types, fast unit tests, test vectors and a few end-to-end tests
-	$(PYTEST) $(PARALLEL) -m 'not slow and not long' $(ARGS)
+test: lint typecheck ## lint, types, test vectors and tests of every layer (under five minutes)
+	$(PYTEST) $(PARALLEL) -m 'not slow and not batch and not long' $(ARGS)
 
 # Tests of real processes mostly wait. The batch tests use that idle time, at a priority too low to delay them.
 .PHONY: test-all
 test-all: venv ## the tests that `make test` leaves out, including protocol coverage (half an hour)
 	@mkdir -p build
 	@nice -n 15 $(MAKE) --no-print-directory coverage test-batch >build/test-batch.log 2>&1 & \
-	$(MAKE) --no-print-directory test-realtime; status=$$?; \
+	$(MAKE) --no-print-directory --keep-going test-realtime test-stories test-wheel; status=$$?; \
 	wait $$! || status=$$?; cat build/test-batch.log; exit $$status
 
 .PHONY: test-realtime
@@ -85,6 +85,21 @@ test-realtime: venv ## the slow tests that use real timers, sockets or processes
 .PHONY: test-batch
 test-batch: venv ## the slow tests that only compute
 	$(PYTEST) $(PARALLEL) $(BATCH_TIMEOUT) -m 'batch and not long' $(ARGS)
+
+.PHONY: test-stories
+test-stories: venv ## buy and sell on PostgreSQL and as a hosted member
+	$(PYTEST) $(PARALLEL) --postgresql tests/e2e/test_checkout.py tests/browser/test_company_story.py $(ARGS)
+	$(PYTEST) $(PARALLEL) --hosted tests/unit/web/admin/test_orders.py tests/unit/web/admin/test_invoices.py $(ARGS)
+
+# The copy keeps stale build output out of the wheel, and is deleted so that only installed files can be found.
+.PHONY: test-wheel
+test-wheel: ## build the wheel, install it without extras and run its demo outside the checkout
+	@set -e; unset PYTHONPATH; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; mkdir "$$work/source"; \
+	git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$$work/source"; \
+	$(PYTHON) -m venv "$$work/venv"; cd "$$work"; \
+	venv/bin/pip wheel --quiet --disable-pip-version-check --no-deps ./source; rm -r source; \
+	venv/bin/pip install --quiet --disable-pip-version-check --no-compile coopnode-*.whl; \
+	venv/bin/coopnode demo --once
 
 .PHONY: lint
 lint: venv ## check style, formatting and import contracts
@@ -116,7 +131,7 @@ test-e2e: venv ## only the tests that start node processes
 	$(PYTEST) -m e2e $(ARGS)
 
 .PHONY: test-long
-test-long: venv ## tests that take minutes each or need an idle machine
+test-long: venv ## large simulations and exhaustive variants of unit tests
 	$(PYTEST) -m long $(ARGS)
 
 .PHONY: test-postgres

@@ -54,7 +54,6 @@ SLOW_PATHS = (
     "unit/governance",
     "unit/node",
     "unit/p2p",
-    "unit/protocol",
     "unit/sales/group_buys/test_service.py",
     "unit/sales/storefronts",
     "unit/shopping/planner",
@@ -65,7 +64,6 @@ SLOW_PATHS = (
     "unit/treasury/test_billing_statements.py",
     "unit/treasury/test_reports.py",
     "unit/web/admin",
-    "unit/web/middleware",
     "unit/web/notifications",
     "unit/web/shop/test_cart.py",
     "unit/web/shop/test_governance.py",
@@ -73,40 +71,28 @@ SLOW_PATHS = (
     "unit/web/shop/test_shopping.py",
     "unit/web/workers",
 )
-"""Tests that `make test` leaves to `make test-all`. The protocol tests run there with coverage measurement."""
+"""Tests that `make test` leaves to `make test-all`."""
 FAST_PATHS = (
     "e2e/test_checkout.py",
     "unit/cli/test_help.py",
+    "unit/cli/test_order.py",
     "unit/governance/test_parsing.py",
     "unit/governance/test_voting.py",
+    "unit/node/test_backup.py",
+    "unit/node/test_registry.py",
+    "unit/p2p/messaging",
+    "unit/p2p/test_connection.py",
+    "unit/p2p/test_gossip_service.py",
+    "unit/p2p/test_secure_socket.py",
+    "unit/simulator/test_report.py",
+    "unit/web/admin/test_access_control.py",
 )
-"""Exceptions to `SLOW_PATHS`."""
-LONG_PATHS = (
-    "browser/test_company_story.py",
-    "browser/test_contract_prices.py",
-    "browser/test_goal_rooms.py",
-    "browser/test_group_buys.py",
-    "browser/test_hosting.py",
-    "browser/test_https.py",
-    "browser/test_procedure.py",
-    "browser/test_procurement.py",
-    "browser/test_repeat_business.py",
-    "browser/test_trade_accounts.py",
-    "conformance/test_model_check.py",
-    "e2e/test_blogger_story.py",
-    "e2e/test_circuit_relays.py",
-    "e2e/test_contract_prices.py",
-    "e2e/test_https.py",
-    "e2e/test_interception.py",
-    "e2e/test_namespaces.py",
-    "e2e/test_port_mapping.py",
-    "e2e/test_storefront_domains.py",
-    "faults/orders/test_orders.py",
-    "unit/simulator/test_scenarios.py",
-)
-"""Files that do not fit into CI's time limit. `make test-long` runs them, and other tests marked `long`."""
+"""Exceptions to `SLOW_PATHS`, so that `make test` samples every layer."""
+LONG_PATHS = ("faults/orders/test_orders.py", "unit/simulator/test_scenarios.py")
+"""Large simulations. `make test-long` runs them, and other tests marked `long`."""
 BATCH_PATHS = (
     "conformance/einvoices",
+    "conformance/test_model_check.py",
     "faults/consensus",
     "unit/core",
     "unit/goal_rooms",
@@ -242,6 +228,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker(pytest.mark.e2e)
         if _is_under(item.path, LONG_PATHS):
             item.add_marker(pytest.mark.long)
+        if item.get_closest_marker("long") and (item.get_closest_marker("e2e") or _is_under(item.path, ("browser",))):
+            raise pytest.UsageError(f"{item.nodeid} is marked `long`, but CI must run all end-to-end and browser tests")
         if _is_under(item.path, SLOW_PATHS) and not _is_under(item.path, FAST_PATHS):
             item.add_marker(pytest.mark.slow)
             if _is_under(item.path, BATCH_PATHS) and not item.get_closest_marker("asyncio"):

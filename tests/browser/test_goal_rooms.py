@@ -97,7 +97,6 @@ async def check_tab(page: Page, name: str) -> None:
     await check_page(page, f"room-{name}")
 
 
-@pytest.mark.long
 @pytest.mark.timeout(280)
 async def test_prospect_grows_revenue_by_19_million(browser: Browser, page: Page, seller_node: ShopProcess) -> None:
     today, seller = datetime.now(UTC), page

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.sales.cart import checkout
@@ -19,7 +18,6 @@ from tests.unit.web.api.test_governance import serve_member
 TOKEN = "t" * 28
 
 
-@pytest.mark.long
 async def test_seller_substitutes_and_guest_accepts(page: Page, tmp_path: Path) -> None:
     market = create_environment(tmp_path)
     stock_shop(market)

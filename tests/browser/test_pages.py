@@ -290,7 +290,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("is_admin", [False, pytest.param(True, marks=pytest.mark.long)], ids=["shop", "admin"])
+@pytest.mark.parametrize("is_admin", [False, True], ids=["shop", "admin"])
 async def test_every_page_is_small_accessible_and_self_contained(
     page: Page, shop: RunningNode, peer_node: RunningNode, tmp_path: Path, is_admin: bool
 ) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-import pytest
 from playwright.async_api import Page, expect
 
 from coopnode.governance.procedure.rpc_schemas import AmendProposal
@@ -33,7 +32,6 @@ async def reload_and_check(page: Page, name: str) -> None:
     await check_page(page, f"procedure-{name}")
 
 
-@pytest.mark.long
 async def test_member_schedules_amends_and_withdraws(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
     await log_in(page, shop)
     await page.goto(f"{shop.url}/admin/propose?kind=spend")

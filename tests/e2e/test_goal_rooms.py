@@ -100,7 +100,6 @@ async def accept_offers(page: Page, room: str, bakery: ShopProcess, sellers: lis
     )
 
 
-@pytest.mark.long
 async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browser: Browser) -> None:
     bakery, solar, heat, adviser, other = shops = start_shops("bakery", "solar", "heat", "adviser", "other")
     create_coop(shops)

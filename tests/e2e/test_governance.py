@@ -46,7 +46,6 @@ def wait_for_same_state(shops: list[ShopProcess]) -> dict[str, Any]:
     return coop
 
 
-@pytest.mark.long
 def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:
     shops = start_proxied_shops(*"abcdefgh")
     create_coop(shops)

@@ -19,7 +19,6 @@ def get_group_buy_state(shop: ShopProcess) -> str:
     return "".join(group_buy["status"] for group_buy in shop.rpc("group_buy.list")["group_buys"])
 
 
-@pytest.mark.long
 def test_group_buy_is_ordered_once_full(start_shop: Callable[[str], ShopProcess]) -> None:
     anna, bert, *others = shops = [start_shop(name) for name in ("anna", "bert", *BOTTLES)]
     create_coop(shops)

@@ -72,7 +72,6 @@ def search_listings(shop: ShopProcess, text: str) -> list[Any]:
     return listings
 
 
-@pytest.mark.long
 def test_hosted_seller_migrates_to_other_host_and_own_node(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path
 ) -> None:
@@ -139,7 +138,6 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
         self_hosted.kill()
 
 
-@pytest.mark.long
 def test_hosted_seller_exports_shop_without_help_from_host(
     start_shop: Callable[[str], ShopProcess], tmp_path: Path
 ) -> None:

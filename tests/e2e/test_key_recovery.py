@@ -12,7 +12,6 @@ from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state,
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 
-@pytest.mark.long
 def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
     shops = [start_shop(name) for name in ("anna", "bert", "cora", "dora")]
     create_coop(shops)

@@ -31,9 +31,7 @@ def test_joiner_who_never_starts_does_not_block_the_next(start_shop: StartShop, 
     assert "Cannot be tellers until their nodes run: " in anna.cli("coop", "tellers")
 
 
-@pytest.mark.parametrize(
-    ("size", "remaining"), [(2, 1), *(pytest.param(*case, marks=pytest.mark.long) for case in ((3, 2), (5, 3)))]
-)
+@pytest.mark.parametrize(("size", "remaining"), [(2, 1), (3, 2), (5, 3)])
 def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, remaining: int) -> None:
     shops = [start_shop(name) for name in "abcde"[:size]]
     create_coop(shops)
@@ -53,7 +51,6 @@ def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, re
     wait_for_tellers(survivors[0], *shops)
 
 
-@pytest.mark.long
 def test_five_outlive_two_members_who_go_silent_in_turn(start_shop: StartShop) -> None:
     shops = [start_shop(name) for name in "abcde"]
     create_coop(shops)

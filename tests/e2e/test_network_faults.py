@@ -38,7 +38,6 @@ def count_search_results(shop: ShopProcess, text: str) -> int:
 
 
 @pytest.mark.parametrize("wall", list(PartitionMode), ids=lambda wall: wall.value)
-@pytest.mark.long
 def test_ten_nodes_converge_after_partition_on_lossy_links(
     network: ProxyNetwork, start_proxied_shops: ShopFactory, wall: PartitionMode
 ) -> None:
@@ -107,7 +106,6 @@ def test_two_unreachable_nodes_sync_through_third(network: ProxyNetwork, start_p
     assert addressed_members.isdisjoint(shop.rpc("status")["member"] for shop in hidden)
 
 
-@pytest.mark.long
 def test_nodes_behind_nat_participate_in_large_coop(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:
     """With more than twelve members there is no full mesh. Three of them refuse inbound connections."""
     all_names = [f"shop{number}" for number in range(14)]

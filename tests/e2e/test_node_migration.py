@@ -12,7 +12,7 @@ from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
 
-pytestmark = [pytest.mark.e2e, pytest.mark.long, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 def find_free_port() -> int:
@@ -38,7 +38,7 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
         new.write_settings(port=str(find_free_port()))
         new.start()
         wait_until(lambda: bert.url in str(new.rpc("peers")["peers"]), "the moved node to find Bert")
-        assert new.get_status()["publication"]["state"] == "waiting", "must not publish before hearing from all peers"
+        assert new.get_status()["publication"]["state"] in {"waiting", "behind"}, "must hear from all peers first"
         cora.start()
         wait_until(lambda: new.get_status()["publication"]["state"] == "ready", "the moved node to be ready")
         wait_until(

@@ -119,7 +119,6 @@ def test_two_unreachable_nodes_trade_through_relay(start_proxied_shops: ShopFact
 
 
 @pytest.mark.on_file
-@pytest.mark.long
 def test_buyer_restored_from_old_copy_recovers_orders(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
     """The buyer has published nothing since the copy, so only its peers can detect the rollback."""
     seller, buyer, third = shops = [start_shop(name) for name in ("anna", "bert", "cora")]

@@ -23,7 +23,6 @@ def have_same_frontier(shops: list[ShopProcess]) -> bool:
     return len({shop.get("/api/v1/status")["frontier"] for shop in shops}) == 1
 
 
-@pytest.mark.long
 def has_coverage(shop: ShopProcess, member: str, expected: object) -> bool:
     return get_coverage(shop, member) == expected
 

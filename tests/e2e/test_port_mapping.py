@@ -79,7 +79,7 @@ def wait_for_log(shop: ShopProcess, text: str) -> None:
 @pytest.mark.skipif(MINIUPNPD is None, reason=MINIUPNPD_SKIP_REASON)
 @pytest.mark.parametrize(
     "protocols",
-    [("nat-pmp", "pcp", "upnp"), pytest.param(("upnp", "nat-pmp", "pcp"), marks=pytest.mark.long)],
+    [("nat-pmp", "pcp", "upnp"), ("upnp", "nat-pmp", "pcp")],
     ids="-".join,
 )
 def test_shops_behind_routers_form_a_coop_and_recover(

@@ -16,7 +16,6 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 INIT = ("init", "--name", "anna", "--port", "0")
 
 
-@pytest.mark.long
 def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
     sheet, next_sheet = tmp_path / "sheet.html", tmp_path / "next.html"
     operator = NodeCli(tmp_path / "desktop")

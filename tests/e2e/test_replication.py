@@ -80,7 +80,6 @@ def test_offline_sellers_listings_are_served_by_peers(start_shop: StartShop, tmp
     assert listing["as_of_ms"] > 0
 
 
-@pytest.mark.long
 def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> None:
     shops = [start_shop(name) for name in ("ash", "birch", "cedar")]
     create_coop_with_cli(shops)
@@ -103,7 +102,6 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
     assert len({shop.get_state_roots()[member] for shop in shops}) == 1
 
 
-@pytest.mark.long
 def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
     author = start_shop("ash")
     author.cli("coop", "create", "Test co-op", "--charter", "fast")

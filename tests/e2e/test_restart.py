@@ -50,7 +50,6 @@ def _has_changed(path: Path, before: int) -> bool:
     return path.exists() and path.stat().st_mtime_ns != before
 
 
-@pytest.mark.long
 def test_peers_keep_syncing_after_restart(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
     shops = [start_shop(name) for name in ("anna", "bert")]
     create_coop_with_cli(shops)

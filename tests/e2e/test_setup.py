@@ -74,7 +74,6 @@ def test_wizard_hands_its_port_and_its_browser_to_the_node(owner: tuple[ShopProc
     assert '<option value="EUR" selected>' in client.open("/admin/settings/general")
 
 
-@pytest.mark.long
 def test_new_port_is_on_trial_and_reverts_if_the_node_cannot_start(owner: tuple[ShopProcess, FormClient]) -> None:
     shop, client = owner
     with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:

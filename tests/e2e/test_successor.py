@@ -34,7 +34,6 @@ def save_order_record(shop: ShopProcess, order: str, path: Path) -> str:
     return str(path)
 
 
-@pytest.mark.long
 async def test_remaining_members_continue_with_their_catalogs_orders_and_minutes(
     start_shop: Callable[[str], ShopProcess], browser: Browser, tmp_path: Path
 ) -> None:

@@ -32,7 +32,7 @@ from tests.e2e.test_order_messaging import (
     wait_for_relays,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.long, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 ROOT = Path(__file__).resolve().parents[2]
 FUTURE_COLLECTION = "later"
 """The name under which the future version publishes discounts, so that this version does not know the record type."""

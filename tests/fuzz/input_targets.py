@@ -18,6 +18,7 @@ from typing import Any
 from unittest.mock import patch
 from warnings import catch_warnings
 
+from aiohttp import StreamReader
 from PIL import Image
 
 from coopnode.catalog.search import query_parser
@@ -185,17 +186,18 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
 )
 _MEMBER_NAMES = json.dumps({"members": [{"member": _MEMBER, "name": "Anna"}] * 3}).encode()
 _REQUEST_TYPES = tuple(item.body_type for item in ENDPOINTS if item.body_type is not None)
+_UNUSED: Any = SimpleNamespace(resume_reading=lambda **_: None)
+"""The connection and event loop of a stream that already has all its data."""
 
 
 def _parse_json_request(case: FuzzCase) -> str:
     """Parse the body as every request type and return the outcomes."""
-
-    async def body() -> bytes:
-        return bytes(case["data"])
-
-    request: Any = SimpleNamespace(content_type="application/json", read=body)
     outcomes = []
     for kind in _REQUEST_TYPES:
+        content = StreamReader(_UNUSED, limit=2**30, loop=_UNUSED)
+        content.feed_data(bytes(case["data"]))
+        content.feed_eof()
+        request: Any = SimpleNamespace(content_type="application/json", content=content)
         try:
             _run_sync(routing.parse_json_body(request, kind))
             outcomes.append(kind.__name__)

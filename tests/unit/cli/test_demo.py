@@ -56,7 +56,6 @@ def pids() -> Iterator[list[int]]:
                 os.kill(pid, signal.SIGKILL)
 
 
-@pytest.mark.long
 def test_once_runs_all_checks(tmp_path: Path) -> None:
     code, out, err = wait_for_exit(start_demo(tmp_path / "demo", "--once"))
     assert code == 0, err
@@ -69,7 +68,6 @@ def test_once_runs_all_checks(tmp_path: Path) -> None:
     assert read_node_pids(tmp_path / "demo") == []
 
 
-@pytest.mark.long
 def test_second_demo_replaces_first_and_sigint_stops_all_nodes(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     first = start_demo(directory)
@@ -97,7 +95,6 @@ def test_nodes_exit_with_the_demo(tmp_path: Path, pids: list[int], signal_number
     assert wait_for_exit(process)[0] != 0
 
 
-@pytest.mark.long
 def test_crashed_node_is_reported(tmp_path: Path, pids: list[int]) -> None:
     directory = tmp_path / "demo"
     process = start_demo(directory, "--once")

@@ -52,6 +52,7 @@ RUNTIME = RuntimeStatus(
     url="http://127.0.0.1:8420",
     is_searchable=True,
     warnings=[],
+    stalled_tasks=[],
     transfers=TransferReport([], TransferTotals(0, 0, 0, 0, 0, 0, None)),
     forwarded_queries={},
     restrictions=PeerRestrictions([], []),

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from coopnode.accounts.audit import SENSITIVE_OPERATIONS
 from coopnode.node.registry import load_operations
 from tests.unit.cli.runner import NodeCli
@@ -38,7 +36,6 @@ def test_users_are_managed_and_audited(tmp_path: Path) -> None:
     assert ("failed" in listed, IBAN in listed) == (True, False)
 
 
-@pytest.mark.long
 def test_login_link_names_its_user(tmp_path: Path) -> None:
     cli = NodeCli(tmp_path).init_node()
     with cli.run_node():

@@ -12,6 +12,7 @@ import pytest
 
 from coopnode.integrations.rpc_schemas import AddApiToken
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
+from tests.unit.storage.test_transfer import dump_tables
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import HttpResponse, RunningNode
 
@@ -57,9 +58,4 @@ async def serve_shop(market: OrderEnvironment, token_name: str = "all") -> Async
 
 def read_database(market: OrderEnvironment) -> str:
     """Return the text of all rows in Anna's database."""
-
-    def dump(tx: Any) -> str:
-        tables = [row[0] for row in tx.connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
-        return repr([tx.connection.execute(f"SELECT * FROM {table}").fetchall() for table in tables])
-
-    return market.net["anna"].context.database.read(dump)
+    return repr(dump_tables(market.net["anna"].context.database))

@@ -122,6 +122,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "return_url": "https://shop.example/order/return",
     },
     OrderEventKind.QUOTE: {
+        "emails_payment_details": True,
         "lines": [
             {
                 **LINE,
