@@ -172,6 +172,7 @@ def _build_limit_notification(notice: NotificationRow, url: str) -> OutgoingNoti
         EmailTopic.ORDER_MESSAGES: (_("Guests have sent many messages about their orders."), "orders"),
         EmailTopic.ORDER_UPDATES: (_("Many of your orders have changed."), "orders"),
         EmailTopic.TRADE_ACCOUNTS: (_("Many trade accounts have changed."), "customers"),
+        EmailTopic.MEMBER_MESSAGES: (_("One member has sent many messages and requests."), "orders"),
     }[EmailTopic(notice.event_kind)]
     advice = _("You will get no more emails of this kind for up to an hour.")
     text = f"{subject} {advice}\n\n{_('View details in your dashboard:')} {url}/admin/{page}"

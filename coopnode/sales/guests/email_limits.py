@@ -1,4 +1,4 @@
-"""Hourly limits on the emails to the operator that strangers can trigger.
+"""Hourly limits on the emails to the operator that strangers and other members can trigger.
 
 Each topic has its own limit, applied when a notification is queued, so that a flood neither fills the queue nor
 silences another topic. The admin pages and webhooks still get every notification.
@@ -25,18 +25,19 @@ class EmailTopic(StrEnum):
     ORDER_MESSAGES = "order_messages"
     ORDER_UPDATES = "order_updates"
     TRADE_ACCOUNTS = "trade_accounts"
+    MEMBER_MESSAGES = "member_messages"
 
 
 def limit_email(
-    tx: Transaction, topic: EmailTopic, channels: frozenset[DeliveryChannel], now_ms: int
+    tx: Transaction, topic: EmailTopic, channels: frozenset[DeliveryChannel], now_ms: int, sender: bytes = b""
 ) -> frozenset[DeliveryChannel]:
     """Count a notification to the operator and return its channels, without email once the topic is over its limit.
 
-    The first notification over the limit queues one email that says so.
+    The first notification over the limit queues one email that says so. A *sender*, a member ID, has their own limit.
     """
     if DeliveryChannel.EMAIL not in channels:
         return channels
-    start_key, count_key = f"email_window_{topic}", f"email_count_{topic}"
+    start_key, count_key = f"email_window_{topic}{sender.hex()}", f"email_count_{topic}{sender.hex()}"
     count = tx.meta.get_int(count_key) + 1
     if not 0 <= now_ms - tx.meta.get_int(start_key) < WINDOW_MS:
         tx.meta.set_int(start_key, now_ms)

@@ -20,6 +20,8 @@ from coopnode.storage import Transaction
 
 HOUR_MS = DAY_MS // 24
 KEY_BYTES = 16
+MAX_REPEATS_PER_HOUR = 5
+_REPEAT = "repeat"
 BASE_CHECKOUTS_PER_HOUR = 60
 """The quotas per sender and site grow in proportion if `guest_checkouts_per_hour` is higher than this."""
 
@@ -117,3 +119,13 @@ def claim(tx: Transaction, context: NodeContext, purpose: EmailPurpose, address:
     """Return whether a job may send its email now, using up a reservation. Its retries use the same one."""
     use = partial(tx.email_subscriptions.use_reservation, purpose, hash_address(context, address), job_id)
     return use() or (try_reserve(tx, context, purpose, address, sender) and use())
+
+
+def reserve_repeat(tx: Transaction, context: NodeContext, address: str, content: str) -> bool:
+    """Count an email to an account's address. Returns False if it has had the same *content* too often this hour."""
+    table, address_key, now_ms = tx.email_subscriptions, hash_address(context, address), context.env.now_ms()
+    content_key = keystore.derive_secret(context.keys, f"email content {address} {content}")[: 2 * KEY_BYTES]
+    if table.count_reservations([_REPEAT], content_key, now_ms - HOUR_MS, address_key)[1] >= MAX_REPEATS_PER_HOUR:
+        return False
+    table.add_reservation(_REPEAT, address_key, content_key, now_ms)
+    return True

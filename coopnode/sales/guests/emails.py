@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from coopnode.core.context import NodeContext
-from coopnode.sales.guests.email_quotas import EmailPurpose
+from coopnode.sales.guests.email_quotas import EmailPurpose, reserve_repeat
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
 
@@ -31,14 +31,18 @@ class QueuedEmail(msgspec.Struct, frozen=True):
 def queue_email(
     tx: Transaction, context: NodeContext, email: QueuedEmail, *, key: str = "", thread_id: bytes = b""
 ) -> None:
-    """Queue an email, unless this node sends none or one with the same *key* is waiting.
+    """Queue an email, unless this node sends none, one with the same *key* is waiting, or it is repeated too often.
 
     If it is unsent, it is erased with its address, or with the messages of the order *thread_id*.
     """
-    if context.config.smtp_server:
-        key = key or f"{email.purpose or 'account'} {context.env.random_bytes(8).hex()}"
-        payload = msgspec.json.encode(email)
-        tx.jobs.add(JobRow(EMAIL_JOB, key, context.env.now_ms(), payload, email.purpose or "", subject_id=thread_id))
+    if not context.config.smtp_server:
+        return
+    content = f"{email.subject} {email.text} {email.path}"
+    if email.address and email.purpose is None and not reserve_repeat(tx, context, email.address, content):
+        return  # another member can trigger these at will, for example by changing terms back and forth
+    key = key or f"{email.purpose or 'account'} {context.env.random_bytes(8).hex()}"
+    payload = msgspec.json.encode(email)
+    tx.jobs.add(JobRow(EMAIL_JOB, key, context.env.now_ms(), payload, email.purpose or "", subject_id=thread_id))
 
 
 def decode_email(job: JobRow) -> QueuedEmail:

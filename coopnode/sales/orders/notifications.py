@@ -107,6 +107,10 @@ def queue_order_notifications(
             if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
                 topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
                 channels = limit_email(mailbox.tx, topic, channels, now_ms)
+            elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:
+                channels = limit_email(
+                    mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id
+                )
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
             notices.add(thread_id, recipient, PROPOSAL_EVENT if event.is_proposal else kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically

@@ -31,6 +31,7 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, LicenseRule
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.storefronts import operations, views
 from coopnode.sales.storefronts.rpc_schemas import (
@@ -265,10 +266,10 @@ def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None
         channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
             DeliveryChannel.WEB
         }
+        now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
+        channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
         mailbox.tx.notifications.withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
-        mailbox.tx.notifications.add(
-            request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, mailbox.context.env.now_ms()), channels
-        )
+        mailbox.tx.notifications.add(request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels)
 
 
 HANDLERS = {LICENSE: MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: True)}

@@ -231,3 +231,15 @@ def _announce(tx: Transaction, context: NodeContext, env: CompanyEnvironment) ->
     mailbox = MessageBox(tx, context)
     suppliers.announce_home(mailbox, env.company, ())
     return None, mailbox.post_commit
+
+
+def test_seller_cannot_flood_a_companys_inbox(env: CompanyEnvironment) -> None:
+    subject = "anna has changed the terms of your trade account."
+    for limit in range(1, 9):
+        set_terms(env.shop, ADDRESS.name, credit_limit=str(limit))
+    assert list_subjects(env).count(subject) == 5
+    env.call(transfer.report_export, env.user_ids[ADMIN])
+    assert "has exported" in list_subjects(env)[-1]
+    env.shop.net.clock.tick(61)
+    set_terms(env.shop, ADDRESS.name, credit_limit="9")
+    assert list_subjects(env).count(subject) == 6

@@ -26,6 +26,8 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.sales.customers.trade_environment import set_terms
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
@@ -255,3 +257,16 @@ def test_blocked_address_is_refused_on_every_site_and_not_stored(env: OrderEnvir
     assert view(env, order_as_guest(env, 1))["status"] == "accepted"
     with pytest.raises(InvalidInputError, match="does not take orders from you"):
         order_as_guest(env, 1, host="anna", signed_in="y@example.org")
+
+
+def test_member_cannot_flood_the_sellers_inbox(env: OrderEnvironment) -> None:
+    context, order = env.net["anna"].context, env.buy(("ten", 1))
+    context.config = replace(context.config, smtp_server="mail.example.org", email="anna@example.org")
+    for _ in range(15):
+        env.send_event("bert", order, "comment", text="Hello")
+    env.buy(("ten", 1))
+    emails = context.database.read(get_due_notifications, context, "", DeliveryChannel.EMAIL)
+    assert [email.subject for email in emails[10:]] == [
+        "One member has sent many messages and requests.",
+        "You have a new order: 2027-00002.",
+    ]
