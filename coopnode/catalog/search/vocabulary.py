@@ -17,7 +17,17 @@ import tantivy
 from tantivy import Query
 
 from coopnode.catalog.search import engine, facets, title_terms, tokenizer
-from coopnode.catalog.search.documents import LABEL, SUFFIXES, TERMS, TEXT, TITLE, code_term, gtin_term, language_term
+from coopnode.catalog.search.documents import (
+    LABEL,
+    SELLER,
+    SUFFIXES,
+    TERMS,
+    TEXT,
+    TITLE,
+    code_term,
+    gtin_term,
+    language_term,
+)
 from coopnode.catalog.search.query_parser import QueryWord
 from coopnode.catalog.search.stemming import LANGUAGES, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import ConceptName, ConceptPhrase, load_thesaurus
@@ -128,6 +138,19 @@ class Vocabulary:
         """Return the most frequent terms of a field that start with *prefix*."""
         return [term for term, _ in self.searcher.terms_with_prefix(field, prefix, limit=limit)]
 
+    def _complete_fairly(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:
+        """Like `complete`, but if one seller's words take the last places, also return those of the other sellers."""
+        terms = self.complete(field, prefix, limit)
+        if len(terms) < limit:
+            return terms
+        # The rarer half is cheap to count, and a seller that has little of it displaces few words.
+        counts = facets.count_values(self.searcher, engine.match_terms(field, terms[limit // 2 :]), [SELLER])[SELLER]
+        if 2 * max(counts.values(), default=0) <= sum(counts.values()):
+            return terms
+        others = engine.exclude_sellers(Query.all_query(), [max(counts, key=counts.__getitem__)])
+        displaced = [term for term, count in self.searcher.terms_with_prefix(field, prefix, others, limit) if count]
+        return list(dict.fromkeys(terms + displaced))
+
     def get_default_currency(self, own_seller: str) -> str:
         """Return the currency of most sellers, or "" if no listing has a price."""
         if self._default_currency is None:
@@ -193,7 +216,7 @@ class Vocabulary:
         elif text.endswith("+"):
             matches += self.look_up(MatchKind.NUMBER, [text.rstrip("+")])
         if count < RARE_COUNT and (is_open_ended or (len(text) > 3 and not text.isalpha())):
-            completions = {term for field in (TITLE, LABEL) for term in self.complete(field, text)}
+            completions = {term for field in (TITLE, LABEL) for term in self._complete_fairly(field, text)}
             matches += self.look_up(MatchKind.PREFIX, sorted(completions.difference(forms)))
         if not matches:
             matches += self._iter_splits(text)
@@ -220,7 +243,8 @@ class Vocabulary:
         for language in LANGUAGES:
             if language == "en" or language in self._languages:
                 stem = stem_word(word, language)
-                candidates = self.complete(TITLE, stem if word.startswith(stem) else stem[:-1], 64) if stem[2:] else ()
+                prefix = stem if word.startswith(stem) else stem[:-1]
+                candidates = self._complete_fairly(TITLE, prefix, 64) if stem[2:] else ()
                 related = [term for term in candidates if term != word and stem_word(term, language) == stem]
                 others = [language_term(other) for other in self._languages if other != language]
                 for match in self.look_up(MatchKind.STEM, related):
@@ -235,7 +259,7 @@ class Vocabulary:
             term[::-1]
             for word in words
             if len(word) > _MIN_COMPONENT_LENGTH
-            for term in self.complete(SUFFIXES, word[::-1], 2 * MAX_EXPANSIONS)
+            for term in self._complete_fairly(SUFFIXES, word[::-1], 2 * MAX_EXPANSIONS)
             if len(term) > len(word) + 1
         ]
 

@@ -95,3 +95,21 @@ def test_suggestions_include_other_sellers_words(shops: SearchHarness) -> None:
     shops.add_listings("greedy", {f"g{number}": f"Flo{chr(97 + number % 26)}x" for number in range(260)})
     shops.add_listings("mill", {"wheat": WHEAT})
     assert "flour" in shops.index.suggest("flo", 5, shops.ranking_context)
+
+
+@pytest.mark.parametrize(
+    ("text", "title", "pattern", "language"),
+    [
+        ("zwerg ", "Gartenzwerg", "{}xyzwerg", "de"),
+        ("televi", "Television", "televi{}", "en"),
+        ("painting ", "Painted vase", "paintx{}", "en"),
+    ],
+)
+def test_invented_words_do_not_displace_a_rivals_word(
+    shops: SearchHarness, text: str, title: str, pattern: str, language: str
+) -> None:
+    shops.add_listings("mill", {"rival": {"title": title, "language": language}})
+    assert shops.search_skus(text) == ["rival"]
+    words = 2 * [pattern.format(first + second) for first in "bcdfghjkl" for second in "bcdfghjkl"]
+    shops.add_listings("greedy", {f"g{n}": {"title": word, "language": language} for n, word in enumerate(words)})
+    assert "rival" in shops.search_skus(text)
