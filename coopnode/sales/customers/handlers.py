@@ -15,6 +15,7 @@ from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
 from coopnode.sales.customers import accounts, balances, monthly_invoices, moves
 from coopnode.sales.customers.notifications import TradeEvent, notify_customer, notify_seller
+from coopnode.sales.guests import blocklist
 from coopnode.sales.payments.status import DAY_MS
 from coopnode.storage.tables.trade_accounts import CreditEntryRow, TradeAccountRow
 
@@ -92,7 +93,10 @@ def _apply_customer_message(
             application_thread=message.thread_id,
             updated_at_ms=now_ms,
         )
-        if account.status == AccountStatus.PENDING:
+        is_pending = account.status == AccountStatus.PENDING
+        if is_pending and is_seller and blocklist.is_applicant_refused(tx, account):
+            account, needs_terms = _decline(mailbox, account), True
+        elif is_pending:
             notify_seller(mailbox, account, TradeEvent.APPLIED)
             notify_customer(mailbox, account, TradeEvent.APPLIED)
     elif is_application and is_seller and account.application_thread != message.thread_id:
@@ -100,9 +104,7 @@ def _apply_customer_message(
         needs_terms = True  # a node that knew them would not apply
     elif not is_application and is_seller and previous is None:
         # The account was erased here. Declining lets the company apply again.
-        account = account._replace(
-            status=AccountStatus.DECLINED.value,
-            currency=mailbox.context.config.currency or "XXX",
+        account = _decline(mailbox, account)._replace(
             application_thread=message.thread_id,  # so that the message is erased with the account
         )
         needs_terms = True
@@ -110,6 +112,11 @@ def _apply_customer_message(
     if is_seller and needs_terms and account.status != AccountStatus.PENDING:
         accounts.send_terms(mailbox, account)
         balances.send_statement(mailbox, account, is_forced=True)
+
+
+def _decline(mailbox: MessageBox, account: TradeAccountRow) -> TradeAccountRow:
+    currency = account.currency or mailbox.context.config.currency or "XXX"
+    return account._replace(status=AccountStatus.DECLINED.value, currency=currency)
 
 
 def _is_new_application(account: TradeAccountRow, revision: int) -> bool:

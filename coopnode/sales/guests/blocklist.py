@@ -16,6 +16,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.guests.rpc_schemas import BlockedBuyer
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
+from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 _META_KEY = "blocked_buyers"
 _PHONE_DIGITS = 9
@@ -60,6 +61,14 @@ def is_refused(mailbox: MessageBox, order: OrderState) -> bool:
     return any(
         entry.id in blocked for entry in identify_guest(mailbox, order) if order.buyer[-1] or entry.kind == "email"
     )
+
+
+def is_applicant_refused(tx: Transaction, account: TradeAccountRow) -> bool:
+    """Return whether an application for a trade account comes from a blocked buyer or through a blocked site."""
+    blocked = load_blocked(tx)
+    if account.is_company:
+        return account.home.hex() in blocked or account.customer_id.hex() in blocked
+    return (node := blocked.get(account.home.hex())) is not None and node.kind == "member"
 
 
 def _hash(text: str) -> str:

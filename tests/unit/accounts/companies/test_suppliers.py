@@ -32,7 +32,7 @@ from tests.unit.accounts.companies.company_environment import (
     CompanyEnvironment,
     create_company_environment,
 )
-from tests.unit.sales.customers.trade_environment import load_invoice_file, set_terms
+from tests.unit.sales.customers.trade_environment import load_account, load_invoice_file, set_terms
 
 
 @pytest.fixture
@@ -243,3 +243,13 @@ def test_seller_cannot_flood_a_companys_inbox(env: CompanyEnvironment) -> None:
     env.shop.net.clock.tick(61)
     set_terms(env.shop, ADDRESS.name, credit_limit="9")
     assert list_subjects(env).count(subject) == 6
+
+
+def test_application_through_a_blocked_site_is_declined(env: CompanyEnvironment) -> None:
+    for is_blocked, status in ((True, "declined"), (False, "pending")):
+        env.shop.post.execute("cora", rpc(BlockBuyer), buyer="bert", is_blocked=is_blocked)
+        env.act(suppliers.apply_to_sellers, env.user_ids[ADMIN], ["cora"])
+        for node in ("bert", "cora"):
+            assert (
+                load_account(env.shop, node, env.shop.net["cora"].member_id, env.company.customer_id).status == status
+            )
