@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.core.context import NodeContext
 
 CONFIRMED_DOUBTS_PREFIX = "feed_doubts:"
 """With a feed's name, the key in `meta` for the questions about its file that the seller has confirmed."""
@@ -74,10 +73,10 @@ def parse_feed_config(text: str) -> FeedConfig:
     return msgspec.json.decode(text, type=FeedConfig)
 
 
-def load_permitted_config(context: NodeContext, text: str) -> FeedConfig:
+def load_permitted_config(text: str, *, is_tenant: bool) -> FeedConfig:
     """Parse a feed's settings for use. A tenant's never `allow_private`, whatever their database says."""
     config = parse_feed_config(text)
-    return msgspec.structs.replace(config, allow_private=False) if context.is_tenant else config
+    return msgspec.structs.replace(config, allow_private=False) if is_tenant else config
 
 
 def build_feed_config(

@@ -76,7 +76,7 @@ class SalesWriteback:
         context = self._host.context
         row = await self._host.read(lambda tx: tx.feeds.get(sale.feed))
         origin = await self._host.read(lambda tx: tx.feeds.get_origin(sale.sku))
-        config = None if row is None else models.load_permitted_config(context, row.settings)
+        config = None if row is None else models.load_permitted_config(row.settings, is_tenant=context.is_tenant)
         now_ms = context.env.now_ms()
         if row is None or config is None or config.kind in FILE_KINDS:
             message = Message("Sales cannot be written back to a file. Enter the sale in the program that creates it.")

@@ -43,7 +43,7 @@ from coopnode.inventory.importers import reimport_protection
 from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows
-from coopnode.storage import Transaction
+from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.feeds import FeedRow
 
 log = logging.getLogger(__name__)
@@ -108,25 +108,26 @@ class FeedScheduler:
         """Start the feeds that are due. Return the seconds until the next poll."""
         wait_s = MAX_POLL_INTERVAL_S
         for row in await self._host.read(lambda tx: tx.feeds.list_all()):
-            if row.name in self._runs:
-                continue  # its completion wakes the scheduler
-            config = models.load_permitted_config(self._host.context, row.settings)
-            wait_s = min(wait_s, config.interval_s)
-            now_ms = self._host.context.env.now_ms()
-            request = self._requested_runs.get(row.name)
-            if request is not None and request[0] is FeedTrigger.WEBHOOK:
-                throttle_s = WEBHOOK_THROTTLE_S + (self._last_webhook_run_ms.get(row.name, 0) - now_ms) / 1_000
-                if throttle_s > 0 and not row.paused:
-                    wait_s = min(wait_s, throttle_s)
-                    continue
-                self._last_webhook_run_ms[row.name] = now_ms
-            self._requested_runs.pop(row.name, None)
-            if row.paused and (request is None or request[0] is not FeedTrigger.MANUAL):
-                continue
+            if row.name not in self._runs:  # otherwise its completion wakes the scheduler
+                with contain_errors():
+                    wait_s = min(wait_s, await self._poll_feed(row))
+        return wait_s
+
+    async def _poll_feed(self, row: FeedRow) -> float:
+        config = models.load_permitted_config(row.settings, is_tenant=self._host.context.is_tenant)
+        now_ms = self._host.context.env.now_ms()
+        request = self._requested_runs.get(row.name)
+        if request is not None and request[0] is FeedTrigger.WEBHOOK:
+            throttle_s = WEBHOOK_THROTTLE_S + (self._last_webhook_run_ms.get(row.name, 0) - now_ms) / 1_000
+            if throttle_s > 0 and not row.paused:
+                return min(config.interval_s, throttle_s)
+            self._last_webhook_run_ms[row.name] = now_ms
+        self._requested_runs.pop(row.name, None)
+        if not row.paused or (request is not None and request[0] is FeedTrigger.MANUAL):
             trigger = await self._get_due_trigger(row, config) if request is None else request[0]
             if trigger is not None:
                 self._start_run(row.name, trigger, accept=request is not None and request[1])
-        return wait_s
+        return config.interval_s
 
     def _start_run(self, name: str, trigger: FeedTrigger, *, accept: bool) -> None:
         async def run() -> None:
@@ -205,9 +206,10 @@ class FeedScheduler:
                 if trigger is FeedTrigger.MANUAL:
                     raise
                 return run  # the feed stays due
-            except (NodeError, UnreadableFileError) as error:
-                # Safe to store: these messages never contain the shop's response or URL.
-                run = structs.replace(run, status=FeedRunStatus.FAILED, error_message=error.message)
+            except StorageError:
+                raise
+            except Exception as error:
+                run = structs.replace(run, status=FeedRunStatus.FAILED, error_message=_describe_failure(name, error))
                 if models.parse_feed_config(row.settings).kind not in FILE_KINDS:
                     row = replace(row, source_version="")  # the shop's state is unknown, so do a full sync next time
             run = structs.replace(run, duration_ms=self._host.context.env.now_ms() - started_ms)
@@ -218,7 +220,10 @@ class FeedScheduler:
     async def _sync(
         self, row: FeedRow, run: FeedRunResult, *, accepted: FeedImpact | None, dry_run: bool
     ) -> tuple[FeedRunResult, FeedRow]:
-        context, config = self._host.context, models.load_permitted_config(self._host.context, row.settings)
+        context, config = (
+            self._host.context,
+            models.load_permitted_config(row.settings, is_tenant=self._host.context.is_tenant),
+        )
         secrets, currency = (
             credentials.decrypt_secrets(context, config, row.secret),
             config.currency or context.config.currency,
@@ -314,6 +319,16 @@ class FeedScheduler:
 
     async def _add_to_draft(self, request: AddImportRows) -> None:
         await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request)[0])
+
+
+def _describe_failure(name: str, error: Exception) -> Message:
+    """Return a message that is safe to store, because it contains neither the shop's response nor its URL."""
+    if isinstance(error, NodeError | UnreadableFileError):
+        return error.message
+    log.error("Feed %s failed", name, exc_info=error)
+    return Message(
+        "Unexpected {error}. If this goes on, report the error in the node's log.", error=type(error).__name__
+    )
 
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:

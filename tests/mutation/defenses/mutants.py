@@ -401,7 +401,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/inventory/feeds/models.py",
         (
-            "if context.is_tenant else",
+            "if is_tenant else",
             "if False else",
             "unit/node/hosting/test_restrictions.py::test_imported_feeds_reach_neither_files_nor_the_private_network",
         ),

@@ -6,6 +6,7 @@ import asyncio
 import io
 import os
 import zipfile
+from unittest.mock import Mock
 
 import pytest
 from aiohttp import web
@@ -212,6 +213,17 @@ async def test_url_may_point_to_archive(member: FeedHarness) -> None:
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/export.zip")
         assert (await member.run_feed()).new == 3
+
+
+async def test_unexpected_error_is_reported_and_backs_off(member: FeedHarness, monkeypatch: pytest.MonkeyPatch) -> None:
+    member.add_feed(member.directory / "stock.csv")
+    monkeypatch.setattr("coopnode.inventory.feeds.scheduler.fetch_source", Mock(side_effect=KeyError("secret")))
+    assert (await member.run_feed()).status is FeedRunStatus.FAILED
+    (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
+    assert note.startswith("Feed till is failing: Unexpected KeyError.")
+    assert "secret" not in note
+    feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+    assert feed_log["next_run_ms"] == member.clock.now_us // 1_000 + MINUTE_S * 1_000
 
 
 async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
