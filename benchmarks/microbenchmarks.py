@@ -80,7 +80,7 @@ def benchmark_head_verification() -> Iterator[BenchmarkResult]:
 
     def verify_heads() -> None:
         for _ in range(iterations):
-            catalog_head.verify_head(catalog_head.decode_head(data), COOP_ID, author)
+            catalog_head.verify_head(catalog_head.decode_head.__wrapped__(data), COOP_ID, author)
 
     baseline = measure_bare_signature_rate(
         signing.build_signing_input(catalog_head.HEAD_DOMAIN, COOP_ID, head.signed.body)

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
+from msgspec import Struct
+
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.search.ranking import ScoreComponent
 from coopnode.common.units import BaseUnit
@@ -106,8 +108,7 @@ class ProductCode(NamedTuple):
     seller: bytes | None
 
 
-@dataclass(frozen=True, slots=True)
-class OfferHit:
+class OfferHit(Struct, frozen=True):
     """A reference to one seller's matching listing."""
 
     member_id: bytes
@@ -117,8 +118,7 @@ class OfferHit:
     distance_m: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class ProductHit:
+class ProductHit(Struct, frozen=True):
     """A matching product, represented by its best offer."""
 
     offer: OfferHit
@@ -148,8 +148,7 @@ class OfferComparison:
     """The most likely first."""
 
 
-@dataclass(frozen=True, slots=True)
-class FacetCount:
+class FacetCount(Struct, frozen=True):
     """The number of offers that would remain if a facet value were selected."""
 
     value: str

@@ -13,6 +13,8 @@ from dataclasses import replace
 from itertools import combinations
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.catalog import product_identity, product_matching
 from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchResults
 from coopnode.catalog.product_identity import ProductMatchKind
@@ -134,7 +136,7 @@ def _merge_group(product_id: int, group: Sequence[ProductHit]) -> ProductHit:
     if len(group) == 1:
         return group[0]
     prices = [product.min_price_minor for product in group if product.min_price_minor is not None]
-    return replace(
+    return structs.replace(
         group[0],
         product_id=product_id,
         match_kind=max(product.match_kind for product in group if product.match_kind is not None),

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import IntEnum
+from functools import lru_cache
 from hashlib import blake2b
 from types import MappingProxyType
 from typing import Annotated, Any, TypedDict
@@ -59,6 +60,7 @@ class _IdentityFields(TypedDict, total=False):
     variant_of: str
 
 
+_format_amount = lru_cache(maxsize=4_096)(repr)  # Amounts repeat within a catalog, and enums are slow to format.
 _decode_identity = msgspec.msgpack.Decoder(_IdentityFields).decode
 
 
@@ -158,11 +160,11 @@ def _fingerprint_gtin(gtin: str, title: str, amount: BaseAmount | None) -> int:
     if len(gtin) > 8 and gtin.zfill(14)[1:].startswith(_IN_STORE_PREFIXES):
         terms = title_structure.parse_title(title)
         nouns = [text for clause, kind, text in terms if not clause and kind == title_structure.NAME]
-        return _hash_fingerprint(f"{int(gtin)}/{amount}/{nouns[-1:]}", ProductMatchKind.GTIN)
+        return _hash_fingerprint(f"{int(gtin)}/{_format_amount(amount)}/{nouns[-1:]}", ProductMatchKind.GTIN)
     return (
         int(gtin) * _KIND_MODULUS
         if amount is None
-        else _hash_fingerprint(f"{int(gtin)}/{amount}", ProductMatchKind.GTIN)
+        else _hash_fingerprint(f"{int(gtin)}/{_format_amount(amount)}", ProductMatchKind.GTIN)
     )
 
 
@@ -170,7 +172,7 @@ def _fingerprint_mpn(brand: str, mpn: str, amount: BaseAmount | None) -> int:
     if not (brand and mpn):
         return 0
     brand, mpn = title_structure.normalize_brand(brand), normalize_mpn(mpn)
-    return _hash_fingerprint(f"{brand}/{mpn}/{amount}", ProductMatchKind.MPN) if brand and mpn else 0
+    return _hash_fingerprint(f"{brand}/{mpn}/{_format_amount(amount)}", ProductMatchKind.MPN) if brand and mpn else 0
 
 
 def _fingerprint_title(title: str, brand: str, attributes: Mapping[str, str], amount: BaseAmount | None) -> int:
@@ -178,7 +180,7 @@ def _fingerprint_title(title: str, brand: str, attributes: Mapping[str, str], am
     if not terms or (amount is None and len(terms) < _MIN_TITLE_WORDS):
         return 0
     return _hash_fingerprint(
-        f"{' '.join([clause + text for clause, _, text in terms])}/{amount}", ProductMatchKind.TITLE
+        f"{' '.join([clause + text for clause, _, text in terms])}/{_format_amount(amount)}", ProductMatchKind.TITLE
     )
 
 

@@ -16,6 +16,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar, assert_never
 
+from msgspec import structs
+
 from coopnode.catalog import forwarded_searches, product_grouping, product_identity, product_matching
 from coopnode.catalog.categories.tree import CategoryTree
 from coopnode.catalog.forwarded_searches import ForwardedSearch, blur_location
@@ -81,7 +83,7 @@ class SearchService:
         if remote is not None:
             products = remote.products[:MAX_PAGE_SIZE]
             offers = self._check_offers(tx, [product.offer for product in products], query)
-            products = tuple(replace(hit, offer=offers[hit.offer]) for hit in products if hit.offer in offers)
+            products = tuple(structs.replace(hit, offer=offers[hit.offer]) for hit in products if hit.offer in offers)
             return _drop_unknown_sellers(replace(remote, products=products), self._context)
         results = self._indexer.index.search_products(query, self._build_ranking_context(tx, query))
         if results.facets:
@@ -230,7 +232,7 @@ class SearchService:
                 distance_m = (
                     None if query.near is None or location is None else compute_distance_m(query.near, location)
                 )
-                checked[offer] = replace(offer, distance_m=distance_m)
+                checked[offer] = structs.replace(offer, distance_m=distance_m)
         return checked
 
     def _find_candidates(self, tx: Transaction, listing: Listing) -> dict[int, tuple[ProductHit, Listing]]:

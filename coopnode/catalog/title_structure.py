@@ -27,16 +27,16 @@ def split_word_list(text: str) -> frozenset[str]:
 
 
 _TOKEN_PATTERN = re.compile(
-    r"((?=\d)\d+[ -]?(?:pcs?|pieces?|pack|pk|ct|count|stk|stuck|er[ -]?pack)\b"
+    r" ?(?:((?=\d)\d+[ -]?(?:pcs?|pieces?|pack|pk|ct|count|stk|stuck|er[ -]?pack)\b"
     r"|(?:pack of|lot de|(?<=, )(?:box|bag|set) of) \d+\b)"
     rf"|(?<![^\W\d]-)({measures.SIZES_PATTERN.pattern})(?!-\d+-|-\d{{4}})"
     r"|(w/o?(?= )|[\w\u0900-\u0e7f]+(?:(?:-|(?<=\d)[./](?=\d))\w+)*(?:\++(?!\w)|#)?"
     r"|[+<>≤≥→*★\u2212]|[,;:(|–]|(?<= )-(?= ))"
-    r"(?:'s\b)?"
+    r"(?:'s\b)?)"
 )
-_FIRST_SIGN = re.compile("[^a-z ]|pack of|lot de")
-_BOLT_SIZE = re.compile(r"\b(m\d\d?)x(?=\d)")
-_MINUS = re.compile(r"(?<!\S)-(?=\d)")
+_FIRST_SIGN, _FIRST_SIGN_OR_COUNT = re.compile("[^a-z ]"), re.compile("[^a-z ]|pack of|lot de")
+_BOLT_SIZE = re.compile(r"(m(?<!\wm)\d\d?)x(?=\d)")  # Patterns that start with a literal are searched faster.
+_MINUS = re.compile(r"-(?<!\S-)(?=\d)")
 _SEPARATORS = frozenset(",;:(|–-")
 _RELATIONS = {
     word: relation
@@ -71,6 +71,8 @@ _NAMED_BY_COLOR = split_word_list(
     """wine wein tea tee pepper chocolate coffee bean rice sugar onion bread board gold"""
 )
 """Nouns of whose name a preceding color is part: a red wine glass is not a red glass."""
+_CONTEXT_WORDS = frozenset((*_RELATIONS, *_COLORS.split(), *_SPELLINGS))
+"""Words that can change the terms of their neighbors, or be changed by them."""
 _COMPANY_WORDS = split_word_list(
     """ag co company corp corporation electronics gmbh group inc international kg limited llc ltd manufacturing
     products sa sarl sas software systems tech technologies technology the"""
@@ -127,12 +129,15 @@ def _read_brand_terms(brand: str) -> tuple[Term, ...]:
 def _read_terms(text: str) -> list[Term]:
     """Return the terms of normalized text, those of the first comma-separated part last."""
     # Leading plain words need no pattern, and what follows them (", 500 g") repeats within a catalog.
-    sign = _FIRST_SIGN.search(text)
+    sign = (_FIRST_SIGN_OR_COUNT if "pack of" in text or "lot de" in text else _FIRST_SIGN).search(text)
     end = len(text) if sign is None else sign.start() if sign[0] == "," else text.rfind(" ", 0, sign.start()) + 1
-    tokens = [("", "", word) for word in text[:end].split()]
-    if sign is not None:
-        tokens += _scan(text[end:])
+    words = text[:end].split()
+    tokens = () if sign is None else _scan(text[end:])
     terms: list[Term] = []
+    if _CONTEXT_WORDS.isdisjoint(words):
+        terms += filter(None, map(_read_plain_word, words))
+    else:
+        tokens = (*[("", "", word) for word in words], *tokens)
     sizes: list[Term] = []
     clause, first_part_end = "", 0
     for count, size, word in tokens:
@@ -168,7 +173,14 @@ def _read_sizes(text: str) -> tuple[tuple[str, str], ...]:
     return tuple((token.lstrip("0123456789.") or NUMBER, token) for token in tokens)
 
 
-@lru_cache(maxsize=32_768)
+@lru_cache(maxsize=16_384)
+def _read_plain_word(word: str) -> Term | None:
+    """Return the term of a word of letters in the main clause, or None for a filler."""
+    parts = _read_word.__wrapped__(word)
+    return ("", *parts[0]) if parts else None
+
+
+@lru_cache(maxsize=16_384)
 def _read_word(word: str) -> tuple[tuple[str, str], ...]:
     """Return the (kind, text) of each term in a word, which may have hyphens."""
     if word in _RELATIONS:

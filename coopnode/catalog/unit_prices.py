@@ -16,7 +16,8 @@ from coopnode.common.money import format_minor
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
 from coopnode.protocol.decimals import Quantity, decode_decimal
 
-_TITLE_AMOUNT_PATTERN = re.compile(r"(\d+)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
+_TITLE_AMOUNT_PATTERN = re.compile(r"(\d\d*)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
+"""Starts with a single digit, which lets the search skip ahead."""
 
 
 @lru_cache(maxsize=4_096)  # These values repeat within a catalog.

@@ -15,12 +15,13 @@ import msgpack
 import msgspec
 
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_MESSAGE_VALUES
+from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_MESSAGE_VALUES, MAX_VALUE_BYTES
 
 # Reused because each new Packer allocates 1 MB. This is thread-safe: it does not release the GIL while packing values
 # produced by `unpack` or `_sort_maps`.
 _pack = msgpack.Packer(use_bin_type=True).pack
 _scan = msgspec.msgpack.Decoder(msgspec.Raw).decode
+_decode_fast, _encode_fast = msgspec.msgpack.Decoder().decode, msgspec.msgpack.Encoder().encode
 _MAX_UNSCANNED_BYTES = 256
 _ARRAY_MARKERS, _MAP_MARKERS = frozenset((*range(0x90, 0xA0), 0xDC, 0xDD)), frozenset((*range(0x80, 0x90), 0xDE, 0xDF))
 
@@ -46,16 +47,34 @@ def decode(data: bytes, max_bytes: int, *, max_depth: int = MAX_DEPTH) -> Value:
     """
     if len(data) > max_bytes:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"got {len(data)} bytes, but the limit is {max_bytes}")
+    if (value := try_unpack_shortest(data)) is not None:
+        try:
+            check_types(value, max_depth)
+        except ProtocolError:
+            pass
+        else:
+            return value
+    # Slow path: check the rules in specification order to report the right reason.
     value = unpack(data)
     check_types(value, max_depth)
-    if not is_shortest_encoding(value, data):
+    if _pack(value) != data:
         raise ProtocolError(RejectionReason.NOT_CANONICAL, "the value does not use its shortest encoding")
     return value
 
 
-def is_shortest_encoding(value: Value, data: bytes) -> bool:
-    """Return whether re-encoding the unpacked `value` gives `data`. Does not check key order."""
-    return bool(_pack(value) == data)
+def try_unpack_shortest(data: bytes) -> Value | None:
+    """Quickly decode a small value in its shortest encoding. Return None for anything else, which needs `decode`.
+
+    Checks neither types nor key order; see `check_types`.
+    """
+    if len(data) > MAX_VALUE_BYTES:
+        return None
+    try:
+        _scan(data)  # for the same reason as `_check_complete`
+        value = _decode_fast(data)
+        return value if _encode_fast(value) == data else None
+    except (msgspec.MsgspecError, ValueError, TypeError, OverflowError, RecursionError):
+        return None
 
 
 def unpack(data: bytes) -> Value:

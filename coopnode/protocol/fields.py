@@ -12,6 +12,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 _UPPER = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 _UPPER_DIGITS = _UPPER | frozenset("0123456789")
+_DIGIT_VALUES = bytes.maketrans(b"0123456789", bytes(range(10)))
 _URL_TEXT = validation.text(1, 500)
 
 
@@ -19,10 +20,8 @@ def is_valid_gtin(gtin: str) -> bool:
     """Return whether `gtin` has 8, 12, 13 or 14 digits and a valid check digit (GS1 General Specifications 7.9)."""
     if not gtin.isascii() or not gtin.isdigit() or len(gtin) not in (8, 12, 13, 14):
         return False
-    digits = gtin.encode()
-    # Weights alternate 1, 3 from the right. ASCII "0" is 48.
-    weight_1, weight_3 = digits[-1::-2], digits[-2::-2]
-    return (sum(weight_1) - 48 * len(weight_1) + 3 * (sum(weight_3) - 48 * len(weight_3))) % 10 == 0
+    digits = gtin.encode().translate(_DIGIT_VALUES)
+    return (sum(digits) + 2 * sum(digits[-2::-2])) % 10 == 0  # Weights alternate 1, 3 from the right.
 
 
 def validate_currency(value: Any, name: str) -> None:

@@ -5,6 +5,7 @@ Validators never fill in defaults; optional fields must be declared. See protoco
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -12,6 +13,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 FieldValidator = Callable[[Any, str], None]
 """Takes a value and its field name, and raises ProtocolError if the value is invalid."""
+_CLEAN_LINE, _CLEAN_LINES = re.compile(r"[^\0-\x1f\x7f-\x9f]*"), re.compile(r"[^\0-\x08\x0b-\x1f\x7f-\x9f]*")
 
 
 def _shape_error(name: str, expected: str) -> ProtocolError:
@@ -74,11 +76,9 @@ def text(low: int, high: int, *, multiline: bool = False) -> FieldValidator:
 
     C0, C1 and DEL are rejected because they garble terminals and logs. `multiline` allows newlines and tabs.
     """
-    allowed = "\n\t" if multiline else ""
+    is_clean = (_CLEAN_LINES if multiline else _CLEAN_LINE).fullmatch
 
     def check(value: Any, name: str) -> None:
-        if type(value) is str and value.isascii() and value.isprintable() and low <= len(value) <= high:
-            return  # Fast path for printable ASCII.
         if type(value) is not str:
             raise _shape_error(name, "a text")
         size = len(value) if value.isascii() else utf8_length(value, name)
@@ -86,7 +86,7 @@ def text(low: int, high: int, *, multiline: bool = False) -> FieldValidator:
             raise ProtocolError(
                 RejectionReason.OUT_OF_RANGE, f"'{name}' must be {low} to {high} bytes long, not {size}"
             )
-        if not value.isprintable() and any(is_control(char) and char not in allowed for char in value):
+        if not value.isprintable() and not is_clean(value):
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' contains a control character")
 
     return check

@@ -24,8 +24,8 @@ _Match = tuple[CategoryPath, bool]
 """A category that a keyword names, and whether it does so only within the parent category."""
 _WORD = re.compile(r"[^\W\d_]+")
 _LIST_SEPARATOR = re.compile(r"[&,/+]| (?:and|und|et) ")
-_TITLE_DETAILS = re.compile(
-    r"[,(|]| (?:[-–\d]|(?:for|with|without|type?|size|in|fur|mit|ohne|aus|pour|avec|sans|en|au|aux|a) )"
+_TITLE_DETAILS = re.compile(  # A pattern that starts with a character set is searched three times as fast.
+    r"[,(| ](?:(?<! )|[-–\d]|(?:for|with|without|type?|size|in|fur|mit|ohne|aus|pour|avec|sans|en|au|aux|a) )"
 )
 _ENDINGS = ("s", "es", "e", "n", "en", "x")
 _MIN_COMPOUND_PART = 4
@@ -57,7 +57,7 @@ def classify_listing(
         return match
     # Without a category to go by, only the head noun counts: a cheese grater is not cheese.
     for word in words[:1] if is_french else reversed(words) if path else words[-1:]:
-        if (match := _classify_phrase(path, word)) is not None:
+        if _match_phrase(word) and (match := _classify_phrase(path, word)) is not None:
             return match
     return path
 
@@ -83,7 +83,7 @@ def _follow_names(start: CategoryPath, names: tuple[str, ...]) -> CategoryPath:
     return _get_common_path(paths)
 
 
-@lru_cache(maxsize=16_384)
+@lru_cache(maxsize=4_096)
 def _classify_phrase(parent: CategoryPath, phrase: str) -> CategoryPath | None:
     paths = _narrow((parent,), phrase)
     return _get_common_path(paths) if paths else None
@@ -102,7 +102,7 @@ def _match_name(parents: tuple[CategoryPath, ...], words: Sequence[str]) -> tupl
 
 def _narrow(parents: tuple[CategoryPath, ...], phrase: str) -> tuple[CategoryPath, ...]:
     """Return the categories in or below *parents* that a phrase names."""
-    matches = _get_keywords().get(phrase) or (() if " " in phrase else _match_compound(phrase))
+    matches = _match_phrase(phrase)
     if not matches:
         return ()
     return _drop_parents(
@@ -115,11 +115,18 @@ def _narrow(parents: tuple[CategoryPath, ...], phrase: str) -> tuple[CategoryPat
     )
 
 
+@lru_cache(maxsize=16_384)
+def _match_phrase(phrase: str) -> Sequence[_Match]:
+    return _get_keywords().get(phrase) or (() if " " in phrase else _match_compound(phrase))
+
+
 def _match_compound(word: str) -> Sequence[_Match]:
     """Match the longest known ending of a compound such as "Weizenmehl"."""
     keywords = _get_keywords()
-    endings = (word[start:] for start in range(_MIN_COMPOUND_PART, len(word) - _MIN_COMPOUND_PART + 1))
-    return next((keywords[ending] for ending in endings if ending in keywords), ())
+    for start in range(_MIN_COMPOUND_PART, len(word) - _MIN_COMPOUND_PART + 1):
+        if matches := keywords.get(word[start:]):
+            return matches
+    return ()
 
 
 def _drop_parents(paths: Sequence[CategoryPath]) -> tuple[CategoryPath, ...]:

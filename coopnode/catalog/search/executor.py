@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from functools import cached_property, partial
 from hashlib import blake2b
 from itertools import chain, islice, takewhile
 from typing import Any
 
+from msgspec.structs import replace
 from tantivy import Query
 
 from coopnode.catalog import product_identity
@@ -313,9 +313,9 @@ class SearchExecutor:
     def _get_key(self, hit: RankedHit) -> bytes:
         """Return the member ID and SKU. The seller bits of the listing hash would let a seller pose as a rival."""
         address = hit.address.segment_ord, hit.address.doc
-        if address not in self._keys:
-            self._keys[address] = bytes(self._searcher.doc(hit.address)[KEY][0])
-        return self._keys[address]
+        if (key := self._keys.get(address)) is None:
+            key = self._keys[address] = bytes(self._searcher.doc(hit.address)[KEY][0])
+        return key
 
     # Result page
 
@@ -411,7 +411,8 @@ class SearchExecutor:
             _count_offers(offers),
             min([price for _, price in (*offers, *variants) if price is not None], default=None),
             variant_count=len(variants) or 1,
-            has_variant_in_stock=any(self._context.is_in_stock(listing_hash) for listing_hash, _ in variants),
+            has_variant_in_stock=bool(variants)
+            and any(self._context.is_in_stock(listing_hash) for listing_hash, _ in variants),
         )
 
     def _explain(self, products: Sequence[ProductHit], level: int) -> tuple[ProductHit, ...]:

@@ -10,6 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import chain, zip_longest
+from operator import itemgetter
 from typing import Any
 
 import tantivy
@@ -106,8 +107,13 @@ def count_facets(
     ]
 
 
+def _rank_values(counts: Mapping[str, int]) -> list[tuple[str, int]]:
+    """Return the most frequent values first, and equally frequent ones in alphabetical order."""
+    return sorted(sorted(counts.items()), key=itemgetter(1), reverse=True)
+
+
 def _top_counts(counts: Mapping[str, int]) -> tuple[FacetCount, ...]:
-    ranked = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
+    ranked = _rank_values(counts)
     return tuple(FacetCount(value, count) for value, count in ranked[:MAX_FACET_VALUES])
 
 
@@ -118,7 +124,7 @@ def _merge_spellings(counts: Mapping[str, int]) -> dict[str, int]:
     """Merge values that differ only in spelling under the most frequent spelling."""
     canonical: dict[str, str] = {}
     merged: dict[str, int] = defaultdict(int)
-    for value, count in sorted(counts.items(), key=lambda item: (-item[1], item[0])):
+    for value, count in _rank_values(counts):
         merged[canonical.setdefault(_normalize_name(value), value)] += count
     return merged
 
@@ -129,7 +135,7 @@ def _count_subcategories(path: tuple[str, ...], counts: Mapping[str, int]) -> di
     totals: dict[str, int] = defaultdict(int)
     for value, count in counts.items():
         names = value.split(CATEGORY_SEPARATOR)
-        if len(names) > len(parent) and [_normalize_name(name) for name in names[: len(parent)]] == parent:
+        if len(names) > len(parent) and (not parent or list(map(_normalize_name, names[: len(parent)])) == parent):
             totals[CATEGORY_SEPARATOR.join(names[: len(parent) + 1])] += count
     return _merge_spellings(totals)
 

@@ -35,7 +35,7 @@ _NON_LATIN_UNIT = re.compile(rf"(?<=\d) ?({'|'.join(_UNIT_SYMBOLS)})\b")
 _IDEOGRAPHS = re.compile("([\u3041-\u30ff\u3400-\u9fff\uac00-\ud7a3\uf900-\ufaff])")
 _LETTER = r"[\w\u0900-\u0e7f]"  # Includes the vowel signs of Indic scripts and Thai.
 _TOKEN_PATTERN = re.compile(
-    rf"({SIZES_PATTERN.pattern})|(m\d\d?(?=x\d)|{_LETTER}+(?:\++(?!{_LETTER}))?)(?:'s\b|x)?|[,(|;:]| - "
+    rf"(?: (?=\w))?(?:({SIZES_PATTERN.pattern})|(m\d\d?(?=x\d)|{_LETTER}+(?:\++(?!{_LETTER}))?)(?:'s\b|x)?|[,(|;:]| - )"
 )
 _NON_ALPHANUMERIC = bytes(byte for byte in range(128) if not chr(byte).isalnum())
 _WORD_PATTERN = re.compile(r"[^\W_]+")
@@ -101,5 +101,4 @@ def normalize_code(text: str) -> str:
 
 def normalize_sku_key(key: bytes) -> str:
     """Return a UTF-8 encoded SKU as a normalized product code. Raises UnicodeDecodeError if it is not UTF-8."""
-    # Fast path: most SKUs are alphanumeric.
-    return key.lower().decode() if key.isalnum() else normalize_code(key.decode())
+    return key.lower().translate(None, _NON_ALPHANUMERIC).decode() if key.isascii() else normalize_code(key.decode())

@@ -8,6 +8,7 @@ caller. See protocol/spec/catalog.md.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import NamedTuple
 
 from coopnode.protocol import validation
@@ -135,6 +136,7 @@ def encode_head_body(
     )
 
 
+@lru_cache(maxsize=128)  # A head is decoded for its quota, for storing, and again when the next one arrives.
 def decode_head(data: bytes) -> SignedHead:
     """Decode a catalog head without checking its signature. Raises ProtocolError (wrong_version, encoding errors)."""
     signed = signing.parse_signed_object(data, MAX_HEAD_BYTES)

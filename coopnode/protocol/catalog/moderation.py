@@ -54,10 +54,8 @@ class HidingRecord:
 
 def compute_fingerprints(title: str, gtin: str = "") -> tuple[bytes, ...]:
     """Return the fingerprints of a listing's title and, if it has one, of its GTIN."""
-    texts = ["title " + " ".join(title.casefold().split())]
-    if gtin:
-        texts.append("gtin " + gtin.zfill(14))
-    return tuple(sha256(text.encode()).digest()[:FINGERPRINT_BYTES] for text in texts)
+    by_title = sha256(f"title {' '.join(title.casefold().split())}".encode()).digest()[:FINGERPRINT_BYTES]
+    return (by_title, sha256(f"gtin {gtin.zfill(14)}".encode()).digest()[:FINGERPRINT_BYTES]) if gtin else (by_title,)
 
 
 def decode_hiding_record(key: bytes, value: bytes) -> HidingRecord:

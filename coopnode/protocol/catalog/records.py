@@ -14,7 +14,7 @@ from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.decimals import validate_quantity, validate_tax_rate
-from coopnode.protocol.encoding import check_types, decode, encode, is_shortest_encoding, unpack
+from coopnode.protocol.encoding import check_types, decode, encode, try_unpack_shortest
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.fields import is_valid_gtin as is_valid_gtin
 from coopnode.protocol.fields import validate_coordinates as validate_coordinates
@@ -86,7 +86,7 @@ def check_collection(name: Any) -> None:
 
 def check_sku(sku: str) -> None:
     """Raise ProtocolError (record_key) if the SKU is empty, too long, padded or has control characters."""
-    size = _utf8_length(sku)
+    size = len(sku) if sku.isascii() else _utf8_length(sku)
     if not 1 <= size <= MAX_SKU_BYTES:
         raise ProtocolError(RejectionReason.RECORD_KEY, f"a SKU must be 1 to {MAX_SKU_BYTES} bytes long, not {size}")
     if sku != sku.strip() or (not sku.isprintable() and any(map(validation.is_control, sku))):
@@ -143,10 +143,9 @@ def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
     Raises ProtocolError (record_key, record_value, or an encoding error).
     """
     check_record_key(collection, key)
-    if len(value) <= MAX_VALUE_BYTES:
-        unpacked: dict[str, Any] = unpack(value)
-        if _is_valid_fast(collection, unpacked) and is_shortest_encoding(unpacked, value):
-            return unpacked
+    unpacked: dict[str, Any] | None = try_unpack_shortest(value)
+    if unpacked is not None and _is_valid_fast(collection, unpacked):
+        return unpacked
     # Slow path: check the rules in specification order to report the right reason.
     decoded: dict[str, Any] = decode(value, MAX_VALUE_BYTES)
     check_record_value(collection, decoded)
@@ -159,16 +158,18 @@ def _is_valid_fast(collection: str, value: Any) -> bool:
     if validators is None:
         return False
     try:
-        for check, item in zip(validators, value.values(), strict=True):
-            check(item, "")
+        for name, check in validators:
+            check(value[name], name)
     except ProtocolError:
         return False
     return True
 
 
 @lru_cache(maxsize=256)
-def _get_field_validators(collection: str, names: tuple[Any, ...]) -> tuple[validation.FieldValidator, ...] | None:
-    """Return the validators for a record's field names, or None if the names are unsorted or violate the schema."""
+def _get_field_validators(
+    collection: str, names: tuple[Any, ...]
+) -> tuple[tuple[str, validation.FieldValidator], ...] | None:
+    """Return a record's field names with their validators, or None if they are unsorted or violate the schema."""
     if any(type(name) is not str for name in names) or any(map(str.__ge__, names, names[1:])):
         return None
     required, optional = _SCHEMAS.get(collection, ({}, {}))
@@ -179,7 +180,7 @@ def _get_field_validators(collection: str, names: tuple[Any, ...]) -> tuple[vali
             check(names)
     except ProtocolError:
         return None
-    return tuple(_with_type_check(required.get(name) or optional.get(name)) for name in names)
+    return tuple((name, _with_type_check(required.get(name) or optional.get(name))) for name in names)
 
 
 def _with_type_check(check: validation.FieldValidator | None) -> validation.FieldValidator:
