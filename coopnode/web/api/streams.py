@@ -131,12 +131,12 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             headers={hdrs.CONTENT_TYPE: endpoints.EVENT_STREAM, hdrs.CACHE_CONTROL: "no-store"}
         )
         with event_limiter.acquire(request):
+            shown = await node.read(load_visibility, node.context)  # before the client can see that it is subscribed
             await response.prepare(request)
             if request.method == hdrs.METH_HEAD:
                 return response
             with abort_on_error(request):
                 await response.write(f"id: {_format_event_id(node, seq)}\nretry: {RETRY_AFTER_S * 1000}\n\n".encode())
-                shown = await node.read(load_visibility, node.context)
                 while not node.recent_changes.is_closed:
                     changes = node.recent_changes.get_changes_after(seq)
                     previous, (shown, hidden) = shown, await node.read(_find_hidden_changes, node, changes or ())
