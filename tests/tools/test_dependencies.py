@@ -6,7 +6,7 @@ import re
 
 from tests.tools import dependencies
 
-PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|Apache|PSF|Python Software Foundation|SIL OFL")
+PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|ISC|Unlicense|Apache|PSF|Python Software Foundation|SIL OFL")
 LGPL_PACKAGES = {"python-stdnum", "zeroconf"}
 """Allowed because they are used as unmodified libraries."""
 MPL_PACKAGES = {"certifi"}

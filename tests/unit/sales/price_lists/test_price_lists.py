@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,6 @@ from coopnode.sales.customers.accounts import CompanyCredentials
 from coopnode.sales.customers.rpc_schemas import DecideCustomerMove
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
-from coopnode.sales.orders.company_keys import load_company_seed
 from coopnode.sales.price_lists import delivery
 from coopnode.sales.price_lists.rpc_schemas import (
     AddPriceListLine,
@@ -80,9 +80,8 @@ def count_rows(env: OrderEnvironment, node: str, table: str) -> int:
 
 
 def get_credentials(company: CompanyEnvironment, moves: int = 0) -> CompanyCredentials:
-    row = company.company
-    seed = load_company_seed(company.shop.net["bert"].context, row)
-    return CompanyCredentials(row.customer_id, seed, row.home_sequence + moves, seed)
+    credentials = accounts.load_credentials(company.shop.net["bert"].context, company.company)
+    return replace(credentials, sequence=credentials.sequence + moves)
 
 
 def test_display_and_quote_follow_tiers_and_dates(env: OrderEnvironment) -> None:

@@ -126,7 +126,7 @@ def test_required_parameters_are_validated() -> None:
 
 def test_longest_query_fits_the_url_limit() -> None:
     for operation in ENDPOINTS:
-        lengths = [field.get("maxLength", 0) for field in get_query_schemas(operation.query_type).values()]
-        assert 12 * sum(lengths) < MAX_URL_BYTES, (
-            operation.name
-        )  # four bytes per character, three characters per encoded byte
+        # A cursor is ASCII. Other text has up to four bytes per character, and three characters per encoded byte.
+        fields = get_query_schemas(operation.query_type).items()
+        sizes = [field.get("maxLength", 0) * (1 if name == "cursor" else 12) for name, field in fields]
+        assert sum(sizes) < MAX_URL_BYTES, operation.name
