@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import unicodedata
 from dataclasses import replace
 
 from coopnode.accounts.permissions import Role
@@ -18,6 +17,7 @@ from coopnode.accounts.rpc_schemas import (
     UserView,
 )
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.unicode import normalize_unicode
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
@@ -34,7 +34,7 @@ _USERNAME = re.compile(rf"\w[\w.@+-]{{0,{MAX_USERNAME_CHARS - 1}}}")
 
 def normalize_username(text: str) -> str:
     """Return the form in which a username is stored, so that case and surrounding spaces do not matter."""
-    return unicodedata.normalize("NFKC", text).strip().lower()
+    return normalize_unicode("NFKC", text).strip().lower()
 
 
 def parse_username(text: str) -> str:

@@ -11,6 +11,8 @@ from importlib import resources
 
 import msgspec
 
+from coopnode.common.unicode import normalize_unicode
+
 _LEFT_TO_RIGHT_MARK = "\u200e"
 _JOINERS = "\u200c\u200d"
 """Invisible, but part of the spelling in Persian and Indic scripts, and of emoji sequences."""
@@ -34,7 +36,7 @@ def get_skeletons(name: str) -> frozenset[str]:
     Keys ignore homoglyphs, case, width, accents, spacing, punctuation, symbols and invisible characters. One key is not
     enough because the steps do not commute: a Greek capital eta resembles H, but its lowercase form is unlike h.
     """
-    compatible = unicodedata.normalize("NFKD", name)
+    compatible = normalize_unicode("NFKD", name)
     variants = (name, compatible, compatible.casefold(), _keep_letters(compatible))
     skeletons = frozenset(filter(None, map(_compute_skeleton, variants)))
     return skeletons or frozenset("".join(clean_name(name).split()).split())  # A name may consist of symbols.
@@ -48,10 +50,10 @@ def clean_name(name: str) -> str:
 
 def _compute_skeleton(text: str) -> str:
     prototypes = _load_prototypes()
-    text = unicodedata.normalize("NFD", text).translate(prototypes)
-    text = unicodedata.normalize("NFKD", text).casefold().translate(prototypes).casefold()
+    text = normalize_unicode("NFD", text).translate(prototypes)
+    text = normalize_unicode("NFKD", text).casefold().translate(prototypes).casefold()
     # The prototype of I is l, so i must equal l once case is ignored.
-    return _keep_letters(unicodedata.normalize("NFKD", text)).replace("i", "l")
+    return _keep_letters(normalize_unicode("NFKD", text)).replace("i", "l")
 
 
 def _keep_letters(text: str) -> str:

@@ -13,6 +13,7 @@ from zoneinfo import available_timezones
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.unicode import normalize_unicode
 
 Choices = Sequence[tuple[str, str]]
 """(code, name) pairs in display order."""
@@ -120,4 +121,4 @@ def _sort_by_name(choices: Iterable[tuple[str, str]]) -> Choices:
 
 
 def _fold(name: str) -> str:
-    return "".join(char for char in unicodedata.normalize("NFD", name.casefold()) if not unicodedata.combining(char))
+    return "".join(char for char in normalize_unicode("NFD", name.casefold()) if not unicodedata.combining(char))

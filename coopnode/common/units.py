@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TypeAlias
 
+from coopnode.common.unicode import normalize_unicode
+
 
 class BaseUnit(StrEnum):
     """A unit that prices are compared in, as in "price per kilogram"."""
@@ -161,7 +163,7 @@ def normalize_word(word: str) -> str:
     """Remove case and accents, so that "Stück", "STÜCK" and "Stuck" are equal."""
     if word.isascii():
         return word.lower()
-    return "".join(char for char in unicodedata.normalize("NFKD", word.casefold()) if not unicodedata.combining(char))
+    return "".join(char for char in normalize_unicode("NFKD", word.casefold()) if not unicodedata.combining(char))
 
 
 _ALIASES = {

@@ -14,6 +14,7 @@ from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.unicode import normalize_unicode
 
 SECOND_MS = 1_000
 DAY_MS = 86_400 * SECOND_MS
@@ -155,7 +156,7 @@ def reject_other_candidates(choice: list[int], method: str, candidate_count: int
 
 def normalize_option(text: str) -> str:
     """Return an option's text without differences in case, spacing, Unicode form and invisible characters."""
-    visible = "".join(char for char in unicodedata.normalize("NFKC", text) if unicodedata.category(char) != "Cf")
+    visible = "".join(char for char in normalize_unicode("NFKC", text) if unicodedata.category(char) != "Cf")
     return " ".join(visible.casefold().split())
 
 

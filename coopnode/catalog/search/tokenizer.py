@@ -7,9 +7,9 @@ joined with their units (0,5 l = 500ml; see `measures`).
 from __future__ import annotations
 
 import re
-import unicodedata
 
 from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
+from coopnode.common.unicode import normalize_unicode
 
 # Accents, Hebrew and Arabic vowel marks, the Arabic elongation and soft hyphens. In other scripts, marks are letters.
 _DIACRITICS = re.compile("[\u00ad\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u0640\u064b-\u065f\u0670]+")
@@ -49,10 +49,10 @@ def fold_text(text: str) -> str:
     """
     if text.isascii():
         return text.lower()
-    plain = _DIACRITICS.sub("", unicodedata.normalize("NFKD", _SIGNS.sub(r" \g<0>", text)).casefold())
+    plain = _DIACRITICS.sub("", normalize_unicode("NFKD", _SIGNS.sub(r" \g<0>", text)).casefold())
     if plain.isascii():
         return plain
-    plain = _ARABIC_ARTICLE.sub("", unicodedata.normalize("NFC", plain.translate(_TRANSLITERATIONS)))
+    plain = _ARABIC_ARTICLE.sub("", normalize_unicode("NFC", plain.translate(_TRANSLITERATIONS)))
     plain = _NON_LATIN_UNIT.sub(lambda match: f" {_UNIT_SYMBOLS[match[1]]}", plain)
     return _IDEOGRAPHS.sub(r" \1 ", plain)
 

@@ -7,6 +7,7 @@ import unicodedata
 from collections.abc import Sequence
 
 from coopnode.common.i18n import Message
+from coopnode.common.unicode import normalize_unicode
 
 FIELD_LABELS = {
     "date": Message("Booking date"),
@@ -72,5 +73,5 @@ def get_header_currency(header: str) -> str:
 
 def normalize_name(text: str) -> str:
     """Return text in lower case without accents, punctuation and digits, which number continuation columns."""
-    letters = "".join(char for char in unicodedata.normalize("NFKD", text.lower()) if not unicodedata.combining(char))
+    letters = "".join(char for char in normalize_unicode("NFKD", text.lower()) if not unicodedata.combining(char))
     return " ".join(re.findall("[a-z]+", letters))

@@ -14,6 +14,7 @@ from datetime import UTC, date, datetime
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from coopnode.common.money import format_amount, to_decimal
+from coopnode.common.unicode import normalize_unicode
 from coopnode.sales.invoices.bank_details import is_creditor_reference, is_sepa
 
 MEDIA_TYPE = "application/xml"
@@ -196,7 +197,7 @@ def _add(parent: Element, path: str, text: str | None = None) -> Element:
 
 def _to_sepa_text(text: str, max_chars: int) -> str:
     """Convert text to the basic Latin character set that every SEPA bank accepts (EPC217-08)."""
-    decomposed = unicodedata.normalize("NFKD", unicodedata.normalize("NFC", text).translate(_TRANSLITERATIONS))
+    decomposed = normalize_unicode("NFKD", normalize_unicode("NFC", text).translate(_TRANSLITERATIONS))
     letters = "".join(char for char in decomposed if not unicodedata.combining(char))
     return re.sub(r"[^A-Za-z0-9/?:().,'+ -]", ".", " ".join(letters.split()))[:max_chars] or _NOT_PROVIDED
 

@@ -14,6 +14,7 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import TypeAlias
 
+from coopnode.common.unicode import normalize_unicode
 from coopnode.shopping.parser.lexicon import APPROXIMATORS, ARTICLES, COLLECTIVE_NUMBERS, RANGE_WORDS
 
 MAX_QUANTITY = 1_000_000_000
@@ -288,7 +289,7 @@ def _parse_digits(word: str) -> NumeralReadings | None:
     """Parse an integer, a fraction or digits with separators."""
     if _INTEGER.fullmatch(word):
         return _unambiguous(Fraction(int(word)))
-    numerator, slash, denominator = unicodedata.normalize("NFKC", word[-1:]).partition("\u2044")
+    numerator, slash, denominator = normalize_unicode("NFKC", word[-1:]).partition("\u2044")
     if slash and denominator:
         integer_part = word[:-1]
         part = Fraction(int(numerator), int(denominator)) if numerator and int(denominator) else None
