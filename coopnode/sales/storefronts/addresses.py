@@ -17,6 +17,7 @@ _DOMAIN = re.compile(rf"(?=.{{4,253}}$)(?:{_LABEL}\.)+(?=[a-z]){_LABEL}")
 _ORIGIN = re.compile(rf"https?://{_LABEL}(?:\.{_LABEL})*(?::[0-9]{{1,5}})?")
 _LOCAL_SUFFIXES = (".local", ".home.arpa", ".internal", ".localhost")
 _DEFAULT_PORTS = {"http": 80, "https": 443}
+_MAX_NETLOC_CHARS = 253 + len(":65535")
 
 
 def is_origin(text: str) -> bool:
@@ -27,7 +28,9 @@ def is_origin(text: str) -> bool:
 def get_origin(url: str) -> str:
     """Return the origin of a URL, such as "https://blog.example", or "" if it has none."""
     try:
-        parts = urlsplit(url)
+        parts = urlsplit(url[: 2 * _MAX_NETLOC_CHARS])
+        if len(parts.netloc) > _MAX_NETLOC_CHARS:  # Punycode takes quadratic time
+            return ""
         port = "" if parts.port in (None, _DEFAULT_PORTS.get(parts.scheme)) else f":{parts.port}"
         origin = f"{parts.scheme}://{(parts.hostname or '').encode('idna').decode()}{port}"
     except ValueError:

@@ -41,6 +41,7 @@ TEXTS = (
     ),
     *("=?utf-8?q??=", "=?utf-8?b?Cg==?=", "..", "../x", "http://[", "http://a:b", "//[", '"', "\\", "a:b", "*", "xn--"),
     *("[]", "{}", "null", "[[]]", "0" * 32, "0" * 40, "0" * 64),
+    "https://" + "".join(map(chr, range(0x4E00, 0x5800))),  # Punycode is slow only if the characters differ.
 )
 """Each means something to one of the parsers that a value may pass through."""
 RUNS = (
