@@ -72,3 +72,16 @@ tests:
           - { labels: '{alertname="PublicUrlBroken"}', value: 1 }
           - { labels: '{alertname="RelayTrafficNearLimit"}', value: 1 }
           - { labels: '{alertname="SingleReachableMember"}', value: 1 }
+
+  - name: background work fails
+    interval: 1m
+    input_series:
+      - { series: 'coopnode_task_stalled{task="search index"}', values: "1x60" }
+      - { series: 'coopnode_task_stalled{task="jobs"}', values: "0x60" }
+      - { series: 'coopnode_failed_jobs{kind="email"}', values: "2x60" }
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing"}) by (alertname)
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="JobsFailed"}', value: 1 }
+          - { labels: '{alertname="TaskStalled"}', value: 1 }

@@ -121,6 +121,22 @@ groups:
           summary: A direct message has not been acknowledged for two days.
           description: "`coopnode outbox` shows the recipient. Contact them; their node may be offline."
 
+      - alert: TaskStalled
+        expr: coopnode_task_stalled > 0
+        for: 10m
+        labels: { severity: page }
+        annotations:
+          summary: "The background task '{{ $labels.task }}' makes no progress."
+          description: "`coopnode doctor` shows the cause."
+
+      - alert: JobsFailed
+        expr: coopnode_failed_jobs > 0
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Jobs of the kind '{{ $labels.kind }}' have failed."
+          description: Retry or discard them at /admin/jobs.
+
       - alert: OrdersAwaitingAction
         expr: min_over_time(coopnode_orders_awaiting_action[1d]) > 0
         for: 5m
