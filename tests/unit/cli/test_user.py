@@ -48,5 +48,13 @@ def test_login_link_names_its_user(tmp_path: Path) -> None:
         assert [entry["outcome"] for entry in entries] == ["failed", "ok", "ok", "ok"]
 
 
+def test_second_factor_can_be_required(tmp_path: Path) -> None:
+    cli = NodeCli(tmp_path).init_node()
+    cli.run_json("user", "add", "ben", "--role", "catalog")
+    assert not cli.run_json("user", "second-factor")["is_second_factor_required"]
+    assert "Users without one: owner, ben." in cli.invoke("user", "second-factor", "required").output
+    assert cli.run_json("user", "second-factor")["is_second_factor_required"]
+
+
 def test_sensitive_operations_exist() -> None:
     assert set(SENSITIVE_OPERATIONS) - set(OPERATIONS) <= {"key.recover"}  # runs only while the node is stopped
