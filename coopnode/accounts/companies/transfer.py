@@ -110,11 +110,13 @@ class CompanyArchive(Struct, frozen=True, kw_only=True):
     """Each with its documents, as `spend.load_documents` returns them."""
 
 
-def export_company(tx: Transaction, context: NodeContext, user_id: int, *, with_invoices: bool = True) -> bytes:
+def export_company(
+    tx: Transaction, context: NodeContext, user_id: int, *, with_invoices: bool = True, with_history: bool = True
+) -> bytes:
     """Return an administrator's company as an unencrypted archive, for `encrypt_archive`. Raises NodeError."""
     company = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company
     mailbox, account_id = MessageBox(tx, context), company.account_id
-    rows = tx.companies.list_purchases(account_id)
+    rows = tx.companies.list_purchases(account_id) if with_history else []
     archive = CompanyArchive(
         coop_id=context.require_membership().origin_id,
         seed=company_keys.load_company_seed(context, company),
@@ -145,6 +147,11 @@ def export_company(tx: Transaction, context: NodeContext, user_id: int, *, with_
         raise InvalidInputError(
             "The export would exceed {size} MB. Download your invoices separately, and export without them.",
             size=MAX_ARCHIVE_MIB,
+        )
+    if _decode_archive(data) is None:  # found out now, not after the account has been closed
+        raise InvalidInputError(
+            "The order history is too long for another site to import. "
+            "Download your reports and invoices, and export without it."
         )
     return data
 
@@ -184,12 +191,18 @@ def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:
             data = keystore.decrypt_with_passphrase(passphrase, file[len(MAGIC) :], MAGIC)
         except keystore.SecretDecryptionError:
             raise InvalidInputError("The passphrase is wrong, or the file is damaged. Nothing was imported.") from None
-        with suppress(msgspec.DecodeError, UnicodeError, RecursionError, ProtocolError):
-            check_value_count(data, MAX_ARCHIVE_VALUES)
-            archive = msgspec.msgpack.decode(data, type=CompanyArchive)
-            if _is_within_limits(archive):
-                return archive
+        if (archive := _decode_archive(data)) is not None:
+            return archive
     raise InvalidInputError("This file is not an export of a company account, or it has too many entries.")
+
+
+def _decode_archive(data: bytes) -> CompanyArchive | None:
+    with suppress(msgspec.DecodeError, UnicodeError, RecursionError, ProtocolError):
+        check_value_count(data, MAX_ARCHIVE_VALUES)
+        archive = msgspec.msgpack.decode(data, type=CompanyArchive)
+        if _is_within_limits(archive):
+            return archive
+    return None
 
 
 def _is_within_limits(archive: CompanyArchive) -> bool:

@@ -150,3 +150,17 @@ def test_file_that_would_be_expensive_to_use_is_refused(
     monkeypatch.setattr(spend, "MAX_ZIP_BYTES", 5_000)
     with pytest.raises(NodeError, match="too many invoices"):
         read_reports(env)
+
+
+def test_history_that_cannot_be_imported_is_not_exported(
+    env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for _ in range(5):
+        env.buy_flour(ADMIN, 1)
+    monkeypatch.setattr(transfer, "MAX_ARCHIVE_VALUES", 200)
+    context, user_id = env.shop.net["bert"].context, env.user_ids[ADMIN]
+    with pytest.raises(NodeError, match="history is too long"):
+        context.database.read(transfer.export_company, context, user_id)
+    data = context.database.read(transfer.export_company, context, user_id, with_history=False)
+    archive = transfer.decrypt_archive(transfer.encrypt_archive(context.env, data, PASSPHRASE), PASSPHRASE)
+    assert (archive.orders, {user.email for user in archive.users}) == ([], set(env.user_ids))

@@ -157,7 +157,9 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         user_id, with_invoices = session.user.user_id, "without_invoices" not in form
         async with export_lock:
             data = await node.read(
-                lambda tx: transfer.export_company(tx, node.context, user_id, with_invoices=with_invoices)
+                lambda tx: transfer.export_company(
+                    tx, node.context, user_id, with_invoices=with_invoices, with_history="without_history" not in form
+                )
             )
             file = await asyncio.to_thread(transfer.encrypt_archive, node.context.env, data, form.get("passphrase", ""))
         await node.write(transfer.report_export, node.context, user_id)
