@@ -81,6 +81,8 @@ class SearchExecutor:
         self._searcher, self._search, self._context = vocabulary.searcher, search, context
         self._cursor = SearchCursor.parse(search.cursor) if search.cursor else None
         self._keys: dict[tuple[int, int], bytes] = {}
+        self._is_relaxed_for_rivals = False
+        """Whether other sellers have only looser matches. Together they then get one share of the first page."""
         self._limit = min(max(search.limit, 0), MAX_PAGE_SIZE)
         self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)
         parsed = query_parser.parse_query(search.text, partial(filters.is_filter_name, vocabulary))
@@ -135,7 +137,8 @@ class SearchExecutor:
         """Return the number of matches and the listings at these positions, without grouping them by product."""
         seed = ranking.derive_query_seed(self._context.seed, self._search.text)
         _, _, hits = self._find_matches(seed, max(_MIN_WINDOW, 2 * stop))
-        fair = self._limit_per_seller(hits, get_seller_share(_LISTING_PAGE_SIZE))
+        share = get_seller_share(_LISTING_PAGE_SIZE)
+        fair = islice(self._limit_per_seller(hits, share), 2 * share if self._is_relaxed_for_rivals else None)
         first = {hit.listing_hash: hit for hit in islice(fair, min(stop, _LISTING_PAGE_SIZE))}
         ordered = chain(first.values(), (hit for hit in hits if hit.listing_hash not in first))
         return hits.total, [self._build_offer(hit) for hit in islice(ordered, min(start, stop), stop)]
@@ -173,14 +176,23 @@ class SearchExecutor:
                 )
             elif level == 0:
                 is_partial_match = not hits.total
-            if self._cursor or level + 1 == len(levels) or self._has_enough(hits.total, levels[level + 1]):
+            if self._cursor or level + 1 == len(levels) or self._is_relaxed_for_rivals:
                 return level, is_partial_match, hits
+            # Only an order by relevance keeps looser matches behind the better ones.
+            is_next_close = self._search.sort is SearchSort.RELEVANCE and levels[level + 1] > 1
+            if hits.total >= (MIN_RESULTS if is_next_close else 1):
+                self._is_relaxed_for_rivals = is_next_close and self._shuts_out_rivals(hits, level + 1)
+                if not self._is_relaxed_for_rivals:
+                    return level, is_partial_match, hits
             level += 1
 
-    def _has_enough(self, total: int, next_min_matches: int) -> bool:
-        """Return whether to stop relaxing. Only an order by relevance keeps looser matches behind the better ones."""
-        is_next_close = self._search.sort is SearchSort.RELEVANCE and next_min_matches > 1
-        return total >= (MIN_RESULTS if is_next_close else 1)
+    def _shuts_out_rivals(self, hits: RankedHits, next_level: int) -> bool:
+        """Return whether all hits are one seller's, while other sellers have matches at the next level."""
+        if self._search.seller is not None or len(self._context.sellers) < 2 or not hits.starts_with_one_seller():
+            return False
+        seller = self._get_key(next(iter(hits)))[:MEMBER_ID_BYTES]
+        looser = engine.exclude_sellers(self._filter(self._text.build_filter(next_level)), [seller.hex()])
+        return engine.count_matches(self._searcher, looser) > 0 and not hits.exclude_sellers({seller}).total
 
     def _match_text(self, query: Query) -> Query:
         return engine.combine([query], (), [self._text.match_literally()] if self._search.synonyms_only else ())
@@ -261,8 +273,10 @@ class SearchExecutor:
             is_available = not self._search.in_stock or self._context.is_in_stock(hit.listing_hash)
             return is_available and shown.isdisjoint(self._list_groups(hit))
 
-        promoted = []
-        for hit in islice(self._limit_per_seller(hits, share, is_new, counts), self._limit - len(kept)):
+        promoted, room = [], self._limit - len(kept)
+        if self._is_relaxed_for_rivals:
+            room = min(room, max(2 * share - len(kept), 0))
+        for hit in islice(self._limit_per_seller(hits, share, is_new, counts), room):
             shown.update(self._list_groups(hit))
             promoted.append(hit)
         kept += [entry for entry in surplus if shown.isdisjoint(self._list_groups(entry[0]))]

@@ -87,6 +87,10 @@ class RankedHits:
         """Return the listing hashes of the first window: of all matches if there are few."""
         return [match[1] for match in self._first_window]
 
+    def starts_with_one_seller(self) -> bool:
+        """Return whether the first window seems to hold only one seller's matches. Runs no query."""
+        return len({match[1] & _SELLER_MASK for match in self._first_window}) == 1
+
     def __iter__(self) -> Iterator[RankedHit]:
         matches, window, done, count = self._first_window, self._window, None, 0
         while True:

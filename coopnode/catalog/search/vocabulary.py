@@ -131,7 +131,7 @@ class Vocabulary:
         """Return the matches of a normalized GTIN, SKU or MPN, or of its start. They weigh as much as a label."""
         matches = self.look_up_derived(MatchKind.CODE, [code_term(code), gtin_term(code)])
         if not code.isdigit():
-            matches += self.look_up_derived(MatchKind.CODE_PREFIX, self.complete(TERMS, code_term(code)))
+            matches += self.look_up_derived(MatchKind.CODE_PREFIX, self._complete_fairly(TERMS, code_term(code)))
         return [match._replace(field=LABEL) for match in matches]
 
     def complete(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:

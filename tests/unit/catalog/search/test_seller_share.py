@@ -113,3 +113,19 @@ def test_invented_words_do_not_displace_a_rivals_word(
     words = 2 * [pattern.format(first + second) for first in "bcdfghjkl" for second in "bcdfghjkl"]
     shops.add_listings("greedy", {f"g{n}": {"title": word, "language": language} for n, word in enumerate(words)})
     assert "rival" in shops.search_skus(text)
+
+
+def test_exact_matches_of_one_seller_leave_room_for_close_matches(shops: SearchHarness) -> None:
+    for seller in ("mill", "farm"):
+        shops.add_listings(seller, {f"{seller}{n}": {"title": "Spelt semolina"} for n in range(5)})
+    shops.add_listings("greedy", {f"g{n}": {"title": f"Coarse spelt semolina {n}"} for n in range(30)})
+    page = shops.search_skus("coarse spelt semolina", limit=20)
+    assert [sku.startswith("g") for sku in page] == 16 * [True] + 4 * [False]
+    shops.add_listings("mill", {"exact": {"title": "Coarse spelt semolina"}})
+    assert [sku for sku in shops.search_skus("coarse spelt semolina", limit=20) if sku[0] != "g"] == ["exact"]
+
+
+def test_invented_codes_do_not_displace_a_rivals_code(shops: SearchHarness) -> None:
+    shops.add_listings("mill", {"QX700Z": {"title": "Drill"}})
+    shops.add_listings("greedy", {f"QX700A{n}": {"title": "Saw"} for n in range(60)})
+    assert "QX700Z" in shops.search_skus("qx700")
