@@ -90,7 +90,7 @@ async def test_host_manages_a_tenant_without_a_terminal(
     await page.get_by_role("button", name="Stop the shop").click(timeout=60_000)
     assert (await page.request.get(f"{host.url}/at/pottery/")).status == 503
     await page.get_by_role("button", name="Start the shop").click()
-    await page.get_by_text("Limits").click()
+    await page.get_by_text("Limits", exact=True).click()
     await page.locator("#listings-pottery").fill("50")
     await page.get_by_role("button", name="Save and restart").click(timeout=60_000)
     assert host.cli_json("host", "list")["sellers"][0]["max_listings"] == 50

@@ -2,7 +2,7 @@
 
 To count its screens and fields and regenerate its screenshots:
 
-    SCREENSHOTS=1 make test-long ARGS='tests/browser/test_tutorial.py -s'
+    SCREENSHOTS=1 pytest -s tests/browser/test_tutorial.py
 """
 
 from __future__ import annotations

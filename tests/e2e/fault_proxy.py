@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 import socket
 import struct
 import threading
@@ -19,6 +20,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -59,9 +61,14 @@ Target = Callable[[], tuple[str, int] | None]
 
 @dataclass(eq=False)
 class _ProxiedConnection:
-    caller: str | None
+    find_caller: Callable[[], str | None]
     callee: str
     writers: list[asyncio.StreamWriter] = field(default_factory=list)
+
+    @cached_property
+    def caller(self) -> str | None:
+        """The node that has connected. Looked up only if needed, because that blocks all proxies for milliseconds."""
+        return self.find_caller()
 
     def reset(self) -> None:
         """Abort both ends with RST, so that neither sees a clean close."""
@@ -178,17 +185,21 @@ class ProxyNetwork:
         else:
             self._partitions.append((side_a, side_b, mode))
         for connection in list(self._connections):
-            if self._find_partition(connection.caller, connection.callee) is PartitionMode.REFUSE:
+            if self._find_partition(connection) is PartitionMode.REFUSE:
                 connection.reset()
         self._changed.set()
         self._changed = asyncio.Event()
 
-    def _find_partition(self, caller: str | None, callee: str) -> PartitionMode | None:
+    def _find_partition(self, connection: _ProxiedConnection) -> PartitionMode | None:
         """Return the mode of the partition between two nodes, if any. An empty first side matches all callers."""
-        if caller is None and self._partitions:
-            return PartitionMode.REFUSE  # The caller disconnected before it could be identified.
+        callee = connection.callee
         for side_a, side_b, mode in self._partitions:
-            if (callee in side_b and (not side_a or caller in side_a)) or (callee in side_a and caller in side_b):
+            if not side_a:
+                if callee in side_b:
+                    return mode
+            elif (caller := connection.caller) is None:
+                return PartitionMode.REFUSE  # The caller disconnected before it could be identified.
+            elif (callee in side_b and caller in side_a) or (callee in side_a and caller in side_b):
                 return mode
         return None
 
@@ -196,11 +207,12 @@ class ProxyNetwork:
         self, name: str, target: Target, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
         ports = writer.get_extra_info("peername")[1], writer.get_extra_info("sockname")[1]
-        caller = self._names_by_pid.get(find_connection_owner(*ports, self._names_by_pid) or 0)
-        connection = _ProxiedConnection(caller, name, [writer])
+        connection = _ProxiedConnection(
+            lambda: self._names_by_pid.get(find_connection_owner(*ports, self._names_by_pid) or 0), name, [writer]
+        )
         self._connections.add(connection)
         try:
-            if self._find_partition(caller, name) is PartitionMode.REFUSE:
+            if self._find_partition(connection) is PartitionMode.REFUSE:
                 return
             await self._wait_while_blackholed(connection)
             address = target()
@@ -284,7 +296,7 @@ class ProxyNetwork:
         return seconds
 
     async def _wait_while_blackholed(self, connection: _ProxiedConnection) -> None:
-        while self._find_partition(connection.caller, connection.callee) is PartitionMode.BLACKHOLE:
+        while self._find_partition(connection) is PartitionMode.BLACKHOLE:
             self.blackholed += 1
             await self._changed.wait()
 
@@ -301,19 +313,14 @@ def find_connection_owner(port: int, to_port: int, pids: Iterable[int]) -> int |
 
     Both ports are needed because connections to different destinations can share a source port.
     """
-    inode = None
-    for line in Path("/proc/net/tcp").read_text("ascii").splitlines()[1:]:
-        fields = line.split()
-        ports = tuple(int(field.rpartition(":")[2], 16) for field in fields[1:3])
-        if ports == (port, to_port) and fields[9] != "0":
-            inode = fields[9]
-            break
+    pattern = rf":{port:04X} \w+:{to_port:04X}(?: +\S+){{6}} +([1-9]\d*)"
+    inode = re.search(pattern, Path("/proc/net/tcp").read_text("ascii"))
     if inode is None:
         return None
     for pid in pids:
         with suppress(OSError):  # The process exited or a descriptor was just closed.
             for entry in list(Path(f"/proc/{pid}/fd").iterdir()):
                 with suppress(OSError):
-                    if str(entry.readlink()) == f"socket:[{inode}]":
+                    if str(entry.readlink()) == f"socket:[{inode[1]}]":
                         return pid
     return None

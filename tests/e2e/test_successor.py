@@ -16,7 +16,13 @@ from coopnode.sales.orders import order_file
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
 from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
 from tests.e2e.test_governance import pass_proposal
-from tests.e2e.test_order_messaging import add_stock, get_stock_quantity, place_order, wait_for_order_sync
+from tests.e2e.test_order_messaging import (
+    INITIAL_STOCK,
+    add_stock,
+    get_stock_quantity,
+    place_order,
+    wait_for_order_sync,
+)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
 
@@ -74,7 +80,7 @@ async def test_remaining_members_continue_with_their_catalogs_orders_and_minutes
 
     assert bert.rpc("coop.show")["coop_id"] == successor["coop_id"] != old_coop_id
     assert anna.rpc("status")["member"] == anna_id
-    assert get_stock_quantity(anna) == 15
+    assert get_stock_quantity(anna) == INITIAL_STOCK - 5
     for shop in (anna, bert):
         wait_until(
             lambda shop=shop: (
