@@ -227,6 +227,7 @@ def test_prices_move_with_the_company(company: CompanyEnvironment) -> None:
     assert [order["total"]["minor"] for order in company.list_sales()] == [250], "the old node is no longer honored"
 
 
+@pytest.mark.on_file  # scans the database files
 def test_third_member_learns_nothing_even_as_relay(company: CompanyEnvironment) -> None:
     env, price = company.shop, "187.65432"
     secrets = [
