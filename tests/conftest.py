@@ -88,12 +88,13 @@ FAST_PATHS = (
     "unit/web/admin/test_access_control.py",
 )
 """Exceptions to `SLOW_PATHS`, so that `make test` samples every layer."""
-LONG_PATHS = ("faults/orders/test_orders.py", "unit/simulator/test_scenarios.py")
+LONG_PATHS = ("unit/simulator/test_scenarios.py",)
 """Large simulations. `make test-long` runs them, and other tests marked `long`."""
 BATCH_PATHS = (
     "conformance/einvoices",
     "conformance/test_model_check.py",
     "faults/consensus",
+    "faults/orders",
     "unit/core",
     "unit/goal_rooms",
     "unit/governance",

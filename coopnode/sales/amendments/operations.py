@@ -47,7 +47,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> t
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = recording.load_sale(mailbox, thread_id)
     order_operations.check_version(order, request.expected_version)
-    seller_automation.require_synced(context)
+    seller_automation.require_current_stock(mailbox)
     recording.send_seller_event(mailbox, thread_id, order, _draft_event(mailbox, thread_id, order, request.changes))
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
 

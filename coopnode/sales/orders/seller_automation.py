@@ -209,7 +209,7 @@ def check_can_accept(
 
     *quantities* gives the quantity to accept for each order line; {} accepts everything.
     """
-    require_synced(mailbox.context)
+    require_current_stock(mailbox)
     if not delivery_days.has_place(mailbox, thread_id, order):
         raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
     requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
@@ -225,6 +225,15 @@ def check_can_accept(
                 title=line.quoted["title"],
                 code=RejectionReason.LIMIT_EXCEEDED.value,
             )
+
+
+def require_current_stock(mailbox: MessageBox) -> None:
+    """Like `require_synced`, but also raise just after a restore, when a sale is not deducted from stock at once."""
+    require_synced(mailbox.context)
+    if mailbox.can_send and not mailbox.can_auto_reply:
+        raise NodeError(
+            "This node is still recovering its orders, and could sell the same stock twice. Try again in a minute."
+        )
 
 
 def require_synced(context: NodeContext) -> None:

@@ -24,6 +24,7 @@ def _clean_up_templates() -> Iterator[None]:
     remove_templates()
 
 
+@pytest.mark.long
 @pytest.mark.timeout(600)
 def test_shops_agree_under_random_faults() -> None:
     run_state_machine_as_test(
@@ -41,6 +42,7 @@ def test_shops_agree_under_random_faults() -> None:
     assert EVENT_COUNTS["ended accepted"] > 10, "too few sales for a meaningful run"
 
 
+@pytest.mark.long
 def test_command_prints_statistics(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(__main__, "BATCH_SIZE", 2)
     out = io.StringIO()
@@ -73,6 +75,20 @@ def test_overselling_is_detected_without_stock_check(market: SimulatedMarket, mo
 def test_stock_check_prevents_overselling(market: SimulatedMarket) -> None:
     compete_for_last_item(market)
     assert market.count_sold()["anna", "last"] == 2
+
+
+def test_order_accepted_by_hand_just_after_a_restore_is_not_oversold() -> None:
+    state = OrderFaultMachine()
+    state.create_market(number=4)
+    state.compete_for_last_item(buyers=[3, 3, 1], seller=0)
+    state.back_up(shop=0)
+    state.restore(shop=0)
+    for buyers, seller in (([1, 1], 2), ([2, 0], 1), ([0, 1, 0], 2)):
+        state.compete_for_last_item(buyers=buyers, seller=seller)
+    state.advance_orders(numbers=[422, 322, 67, 36])
+    state.market.settle()
+    assert state.market.count_sold()["anna", "last"] == 2
+    state.teardown()
 
 
 def restore_backup_from_before_order(market: SimulatedMarket) -> None:
