@@ -11,9 +11,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import count
 from socket import socket
-from typing import Any
+from typing import Any, BinaryIO
 
 from pg8000 import native
+from pg8000.core import FLUSH_MSG
 
 MAX_PREPARED_STATEMENTS = 500
 """Size of the LRU cache of server-side prepared statements."""
@@ -55,11 +56,26 @@ class StatementResult:
         return int(self.rows[0][0])
 
 
+class _StreamWithoutFlush:
+    """Drops the Flush messages that pg8000 puts between the parts of a statement, although a Sync always follows.
+
+    Each makes the server send a packet and wake this process: three times per statement instead of once.
+    """
+
+    def __init__(self, stream: BinaryIO) -> None:
+        self._write, self.read, self.flush, self.close = stream.write, stream.read, stream.flush, stream.close
+
+    def write(self, message: bytes) -> None:
+        if message is not FLUSH_MSG:
+            self._write(message)
+
+
 class PostgresDriver:
     """An authenticated pg8000 connection and its socket."""
 
     def __init__(self, connection: native.Connection, sock: socket) -> None:
         self._connection, self._socket = connection, sock
+        connection._sock = _StreamWithoutFlush(connection._sock)
         connection.register_in_adapter(native.NUMERIC, int)  # sum() returns NUMERIC, and all our sums are integers.
         self._prepared: dict[tuple[str, tuple[int, ...]], tuple[Any, ...]] = {}
         self._cursor_ids = count()
