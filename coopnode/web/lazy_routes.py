@@ -2,43 +2,53 @@
 
 from __future__ import annotations
 
+import asyncio
+import threading
 from collections.abc import Callable, Iterable, Iterator
-from functools import cached_property
 from typing import Any, NoReturn
 
 from aiohttp import web
+
+_loading_lock = threading.Lock()
+"""Groups share services, which must be created only once."""
 
 
 class LazyRoutes(web.AbstractResource):
     """The routes that *create_routes* returns, all of whose paths start with one of *prefixes*.
 
     The application's own routes are tried first, and then the groups in the order in which they were registered.
+    *create_routes* runs on a worker thread.
     """
 
     def __init__(self, prefixes: tuple[str, ...], create_routes: Callable[[], Iterable[web.AbstractRouteDef]]) -> None:
         super().__init__()
         self._prefixes, self._create_routes = prefixes, create_routes
+        self._router: web.UrlDispatcher | None = None
 
-    @cached_property
-    def _router(self) -> web.UrlDispatcher:
-        router = web.UrlDispatcher()
-        router.add_routes(self._create_routes())
-        return router
+    def _load(self) -> web.UrlDispatcher:
+        with _loading_lock:
+            if self._router is None:
+                router = web.UrlDispatcher()
+                router.add_routes(self._create_routes())
+                self._router = router
+            return self._router
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
         """Return the matching route, or else the methods that the request's path allows."""
         if not request.rel_url.path_safe.startswith(self._prefixes):
             return None, set()
-        match = await self._router.resolve(request)
+        # The imports take hundreds of milliseconds, during which other requests must go on.
+        router = await asyncio.to_thread(self._load) if self._router is None else self._router
+        match = await router.resolve(request)
         if isinstance(match.http_exception, web.HTTPMethodNotAllowed):
             return None, match.http_exception.allowed_methods
         return None if match.http_exception is not None else match, set()
 
     def __iter__(self) -> Iterator[web.AbstractRoute]:
-        return iter(self._router.routes())
+        return iter(self._load().routes())
 
     def __len__(self) -> int:
-        return len(self._router.routes())
+        return len(self._load().routes())
 
     @property
     def canonical(self) -> str:

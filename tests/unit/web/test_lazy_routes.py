@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+import threading
 from collections.abc import Iterator
 from unittest.mock import Mock
 
@@ -45,3 +47,16 @@ async def test_no_route_is_outside_its_group_or_shadowed_by_an_earlier_group() -
         example = request.clone(method=method, rel_url=re.sub(r"\{\w+\}", "1" * 32, path))
         expected = await eager.resolve(example)
         assert expected.http_exception is not None or (await lazy.resolve(example)).route is expected.route, path
+
+
+async def test_group_is_loaded_once_and_off_the_event_loop() -> None:
+    threads = []
+
+    def create_routes() -> list[web.RouteDef]:
+        threads.append(threading.current_thread())
+        return []
+
+    group = LazyRoutes(("/",), create_routes)
+    await asyncio.gather(*(group.resolve(make_mocked_request("GET", "/")) for _ in range(3)))
+    (thread,) = threads
+    assert thread is not threading.current_thread()
