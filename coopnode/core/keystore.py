@@ -351,10 +351,10 @@ def encrypt_with_passphrase(passphrase: str, data: bytes, label: bytes, random_b
     return salt + ChaCha20Poly1305(derive_passphrase_key(passphrase, salt)).encrypt(bytes(12), data, label)
 
 
-def decrypt_with_passphrase(passphrase: str, ciphertext: bytes, label: bytes) -> bytes:
+def decrypt_with_passphrase(passphrase: str, ciphertext: memoryview, label: bytes) -> bytes:
     """Reverse `encrypt_with_passphrase`. Raises SecretDecryptionError if the passphrase or *label* differs."""
     try:
-        key = derive_passphrase_key(passphrase, ciphertext[:16])
+        key = derive_passphrase_key(passphrase, bytes(ciphertext[:16]))
         return ChaCha20Poly1305(key).decrypt(bytes(12), ciphertext[16:], label)
     except (InvalidTag, ValueError) as error:
         raise SecretDecryptionError("The passphrase is wrong, or the data is damaged.") from error

@@ -15,7 +15,7 @@ import msgpack
 import msgspec
 
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_MESSAGE_VALUES, MAX_VALUE_BYTES
+from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH, MAX_MESSAGE_VALUES, MAX_VALUE_BYTES, MIB
 
 # Reused because each new Packer allocates 1 MB. This is thread-safe: it does not release the GIL while packing values
 # produced by `unpack` or `_sort_maps`.
@@ -126,8 +126,9 @@ def check_value_count(data: bytes, max_values: int = MAX_MESSAGE_VALUES) -> None
     """
     if len(data) <= max_values:
         return
-    unpacker, declared, read = msgpack.Unpacker(max_buffer_size=len(data)), 1, 0
-    unpacker.feed(data)
+    unpacker, declared, read = msgpack.Unpacker(read_size=len(data), max_buffer_size=len(data)), 1, 0
+    for start in range(0, len(data), MIB):
+        unpacker.feed(data[start : start + MIB])
     with suppress(IndexError, ValueError, msgpack.UnpackException):
         while read < declared <= max_values:
             read, marker = read + 1, data[unpacker.tell()]

@@ -12,10 +12,10 @@ from collections import defaultdict
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
-from typing import Annotated
+from typing import Annotated, Any
 
 import msgspec
-from msgspec import Meta, Struct
+from msgspec import Meta, Raw, Struct
 
 from coopnode.accounts import passwords
 from coopnode.accounts.buyers import saved_details
@@ -51,6 +51,8 @@ from coopnode.storage.tables.companies import CompanyRole, CompanyRow, CompanyUs
 MAGIC = b"coopnode company account v1\n"
 MAX_ARCHIVE_VALUES = 2_000_000
 """Enough for about 12,000 orders of ten lines."""
+MAX_PART_BYTES, MAX_PART_VALUES = 16 * 2**20, 100_000
+"""Limits on one purchase, one order, and all other fields. No other thread can run while such a part is decoded."""
 MAX_ARCHIVE_MIB = 100
 MAX_ARCHIVE_BYTES = MAX_ARCHIVE_MIB * 2**20
 MAX_IMPORTED_BYTES = 20 * MAX_ARCHIVE_BYTES
@@ -62,6 +64,9 @@ _Text = Annotated[str, Meta(max_length=purchases.MAX_NOTE_CHARS)]
 _EncodedList = Annotated[str, Meta(max_length=saved_details.MAX_LIST_CHARS)]
 _QUANTITY = re.compile(r"[0-9]{1,15}(\.[0-9]{1,6})?")
 _Json = Annotated[bytes, Meta(max_length=2**20)]
+_ArchivedOrder = tuple[CompanyOrder, dict[str, bytes]]
+_split_fields = msgspec.msgpack.Decoder(Annotated[dict[str, Raw], Meta(max_length=64)]).decode
+_split_entries = msgspec.msgpack.Decoder(Annotated[list[Raw], Meta(max_length=MAX_PART_VALUES)]).decode
 
 
 class ArchivedUser(Struct, frozen=True):
@@ -106,7 +111,7 @@ class CompanyArchive(Struct, frozen=True, kw_only=True):
     purchases: list[ArchivedPurchase]
     standing_orders: Annotated[list[_Json], Meta(max_length=MAX_PER_BUSINESS)]
     """Each a `StandingOrder` as JSON."""
-    orders: list[tuple[CompanyOrder, dict[str, bytes]]]
+    orders: list[_ArchivedOrder]
     """Each with its documents, as `spend.load_documents` returns them."""
 
 
@@ -188,7 +193,7 @@ def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:
     """Read an uploaded file. Slow, so run it in a thread. Raises InvalidInputError."""
     if file.startswith(MAGIC):
         try:
-            data = keystore.decrypt_with_passphrase(passphrase, file[len(MAGIC) :], MAGIC)
+            data = keystore.decrypt_with_passphrase(passphrase, memoryview(file)[len(MAGIC) :], MAGIC)
         except keystore.SecretDecryptionError:
             raise InvalidInputError("The passphrase is wrong, or the file is damaged. Nothing was imported.") from None
         if (archive := _decode_archive(data)) is not None:
@@ -199,10 +204,25 @@ def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:
 def _decode_archive(data: bytes) -> CompanyArchive | None:
     with suppress(msgspec.DecodeError, UnicodeError, RecursionError, ProtocolError):
         check_value_count(data, MAX_ARCHIVE_VALUES)
-        archive = msgspec.msgpack.decode(data, type=CompanyArchive)
+        fields = _split_fields(data)
+        history = {
+            name: [_decode_part(part, entry_type) for part in _split_entries(fields.pop(name, b""))]
+            for name, entry_type in (("purchases", ArchivedPurchase), ("orders", _ArchivedOrder))
+        }
+        if sum(map(len, fields.values())) > MAX_PART_BYTES:
+            return None
+        rest = msgspec.msgpack.encode(fields | dict.fromkeys(history, ()))
+        archive: CompanyArchive = msgspec.structs.replace(_decode_part(rest, CompanyArchive), **history)
         if _is_within_limits(archive):
             return archive
     return None
+
+
+def _decode_part(part: bytes | Raw, part_type: Any) -> Any:
+    if len(part) > MAX_PART_BYTES:
+        raise msgspec.DecodeError("a part of the archive is too large")
+    check_value_count(bytes(part), MAX_PART_VALUES)
+    return msgspec.msgpack.decode(part, type=part_type)
 
 
 def _is_within_limits(archive: CompanyArchive) -> bool:

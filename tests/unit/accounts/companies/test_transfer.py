@@ -141,6 +141,8 @@ def test_file_that_would_be_expensive_to_use_is_refused(
         {"orders": fields["orders"] * 2},
         {"users": fields["users"] * 201},
         {"unknown": [0] * transfer.MAX_ARCHIVE_VALUES},
+        {"suppliers": [b"x"] * transfer.MAX_PART_VALUES},
+        {"orders": [[fields["orders"][0][0], {"invoice.pdf": bytes(transfer.MAX_PART_BYTES)}]]},
     ):
         file = transfer.encrypt_archive(
             env.shop.net["bert"].context.env, msgspec.msgpack.encode(fields | change), PASSPHRASE
