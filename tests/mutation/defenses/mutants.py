@@ -1256,11 +1256,52 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/sales/legal/withdrawals.py",
+        "coopnode/catalog/search/vocabulary.py",
         (
-            "        and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL_LINK, normalize_email(email))",
-            "        and email_quotas.try_reserve(tx, context, EmailPurpose.WITHDRAWAL, normalize_email(email))",
+            "dict.fromkeys(terms + displaced)",
+            "terms",
+            "unit/catalog/search/test_seller_share.py::test_invented_words_do_not_displace_a_rivals_word",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/storefronts/addresses.py",
+        (
+            "_MAX_NETLOC_CHARS = 253",
+            "_MAX_NETLOC_CHARS = 10**6",
+            "unit/sales/storefronts/test_addresses.py::test_long_host_is_refused_before_it_is_encoded",
+        ),
+    ),
+    *_in_file(
+        "coopnode/common/unicode.py",
+        (
+            "if len(text) > _MAX_UNCHECKED_CHARS:",
+            "if False:",
+            "unit/common/test_unicode.py::test_runs_of_every_combining_mark_are_cut",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/orders/notifications.py",
+        (
+            "elif side is OrderSide.SELLER and event.kind is not OrderEventKind.PLACE_ORDER:",
+            "elif False:",
+            "unit/sales/orders/test_guest_limits.py::test_member_cannot_flood_the_sellers_inbox",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/guests/emails.py",
+        (
+            "not reserve_repeat(tx, context, email.address, content)",
+            "False",
+            "unit/accounts/companies/test_suppliers.py::test_seller_cannot_flood_a_companys_inbox",
+        ),
+    ),
+    *_in_file(
+        "coopnode/sales/guests/email_quotas.py",
+        (
+            "QUOTAS[purpose]",
+            "EmailQuota(99, 99, 99, 99)",
             "unit/web/shop/test_legal_pages.py::test_number_and_email_only_send_the_buyer_a_link",
+            "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
         ),
     ),
     *_in_file(
@@ -1291,11 +1332,6 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "if link is None or not hmac.compare_digest(",
             "if link is None and not hmac.compare_digest(",
             "unit/web/shop/test_account.py::test_link_works_once_and_only_by_a_click",
-        ),
-        (
-            "is_allowed = email_quotas.try_reserve(tx, context, EmailPurpose.SIGN_IN, address)",
-            "is_allowed = True",
-            "unit/web/shop/test_account.py::test_requests_for_links_are_limited_and_reveal_no_account",
         ),
         (
             " < MAX_VALID_LINKS",

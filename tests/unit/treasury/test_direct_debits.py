@@ -132,6 +132,7 @@ def test_revoked_mandate_is_not_used(transport: FakeTransport) -> None:
         transport.execute("anna", rpc(GetDirectDebitFile), file_id=file_id)
 
 
+@pytest.mark.on_file  # scans the database files
 def test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it(transport: FakeTransport) -> None:
     with pytest.raises(InvalidInputError, match="not requested a mandate for this creditor"):
         grant(transport, "bert", creditor_id="NL97ZZZ123456780001")
