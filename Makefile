@@ -135,7 +135,7 @@ test-long: venv ## large simulations and exhaustive variants of unit tests
 	$(PYTEST) -m long $(ARGS)
 
 .PHONY: test-postgres
-test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (half an hour)
+test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (an hour)
 	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
 
 .PHONY: test-hosted

@@ -7,9 +7,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.faults.attacks import MAX_EXTRA_MB, run_attacks
 
 
+@pytest.mark.on_file  # polls the database files to time replication
 def test_buyers_are_served_during_attack(tmp_path: Path) -> None:
     names = ("single-client flood", "1,000 slow request bodies")
     results = run_attacks(tmp_path, names, seconds=1, seed=0)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.common.config import load_config
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
@@ -69,7 +70,7 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
 
 def _get_endpoints(shop: ShopProcess, member: str) -> list[str]:
     """Return a member's advertised endpoints as known to this node."""
-    with open_read_only(shop.home / "node.db") as tables:
+    with open_read_only(shop.home / "node.db", load_config(shop.home / "config.toml").database_url) as tables:
         contact = get_contact(tables, bytes.fromhex(member))
         return [] if contact is None else list(contact.fields["endpoints"])
 

@@ -342,6 +342,7 @@ def test_replayed_ballot_costs_no_verification(coop: InMemoryCoop, monkeypatch: 
     assert result.reason is RejectionReason.SUPERSEDED
 
 
+@pytest.mark.on_file  # scans the database files
 def test_erased_secrets_are_in_no_file_even_if_the_trustee_has_left(coop: InMemoryCoop) -> None:
     poll = open_poll(coop, secret=True, window_ms=10_000)
     secrets = {name: load_secrets(coop, name)[bytes.fromhex(poll)] for name in FIVE}
