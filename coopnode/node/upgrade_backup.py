@@ -50,7 +50,7 @@ def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: 
     except StorageError:
         return ""  # corrupt or unreachable: reported when the database is opened
     if version_error:
-        is_legacy = version_error == versions.LEGACY_SCHEMA_MESSAGE
+        is_legacy = version_error in (versions.LEGACY_SCHEMA_MESSAGE, versions.UNKNOWN_SCHEMA_MESSAGE)
         raise StorageError(version_error + ("" if is_legacy else _get_rollback_hint(data_dir)))
     if not is_older:
         return ""

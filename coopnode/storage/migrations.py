@@ -5,6 +5,8 @@ Never edit a released migration; append a new one. Function names are recorded i
 
 from __future__ import annotations
 
+import re
+from binascii import crc32
 from collections.abc import Callable
 from typing import Any
 
@@ -21,6 +23,9 @@ def v001_baseline(db: Any) -> None:
     """Create the baseline schema."""
     _execute_statements(db, INITIAL_SCHEMA_SQL)
 
+
+# The baseline changes between releases, so its recorded name includes a fingerprint of the SQL without comments.
+v001_baseline.__name__ += f"_{crc32(''.join(re.sub('--.*', '', INITIAL_SCHEMA_SQL).split()).encode()):08x}"
 
 MIGRATIONS: list[Callable[[Any], None]] = [v001_baseline]
 """All migrations, in order. Listing them needs no sqlite-utils, so a node with a current schema never imports it."""

@@ -6,6 +6,7 @@ A database from a newer version is never modified.
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -27,6 +28,11 @@ LEGACY_SCHEMA_MESSAGE = (
     "(`coopnode stock export`), then run `coopnode init` with a new data directory and import them. "
     "Nothing was changed."
 )
+UNKNOWN_SCHEMA_MESSAGE = (
+    "This database has a schema that this version of coopnode does not know and cannot upgrade. Use the version that "
+    "created it, or export your data with that version and start with a new data directory. Nothing was changed."
+)
+_BASELINE_NAME = re.compile(r"v001_baseline(_[0-9a-f]{8})?")
 
 
 def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
@@ -34,8 +40,10 @@ def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
     applied = _get_applied_migrations(connection)
     if LEGACY_MIGRATION in applied:
         return LEGACY_SCHEMA_MESSAGE
-    if not applied - _get_known_migrations():
+    if not (unknown := applied - _get_known_migrations()):
         return ""
+    if any(_BASELINE_NAME.fullmatch(name) for name in unknown):
+        return UNKNOWN_SCHEMA_MESSAGE
     row = connection.execute("SELECT value FROM meta WHERE name = ?", (REQUIRED_VERSION_KEY,)).fetchone()
     required_version = "" if row is None else bytes(row[0]).decode("utf-8", "replace")
     if required_version == __version__:  # A development build between two releases.

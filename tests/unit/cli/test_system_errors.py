@@ -12,6 +12,7 @@ import socket
 import sqlite3
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -189,3 +190,18 @@ def test_passphrase_prompt_does_not_echo(tmp_path: Path) -> None:
         assert entered.strip() not in echoed
         os.close(theirs)
         os.close(ours)
+
+
+@pytest.mark.on_file
+@pytest.mark.parametrize("baseline", ["v001_baseline", "v001_baseline_0123abcd"])
+def test_database_with_another_baseline_is_refused_and_not_repaired(tmp_path: Path, baseline: str) -> None:
+    node = NodeCli(tmp_path).init_node()
+    (path,) = tmp_path.rglob("node.db")
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute("UPDATE _sqlite_migrations SET name = ?", (baseline,))
+        connection.execute("DROP TABLE jobs")
+    before = path.read_bytes()
+    for command in (["status"], ["run"], ["doctor", "--repair"]):
+        result = node.invoke(*command)
+        assert (result.exit_code, "schema" in result.output, "corrupt" in result.output) == (1, True, False)
+    assert path.read_bytes() == before

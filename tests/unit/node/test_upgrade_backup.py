@@ -111,7 +111,7 @@ def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) ->
 
 def test_data_directory_of_version_0_1_is_not_upgraded(data_dir: DataDirectory) -> None:
     connection = sqlite3.connect(data_dir.database)
-    connection.execute("UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name = 'v001_baseline'")
+    connection.execute("UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name LIKE 'v001%'")
     connection.commit()
     connection.close()
     with pytest.raises(StorageError, match=r"created by coopnode 0\.1 .* Nothing was changed\.$"):

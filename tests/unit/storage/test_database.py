@@ -63,7 +63,7 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         } <= table_names
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
     connection.close()
-    assert applied == ["v001_baseline"]
+    assert [name.rpartition("_")[0] for name in applied] == ["v001_baseline"]
     assert MIGRATION_SET == "coopnode"
 
 

@@ -139,7 +139,7 @@ def test_database_of_version_0_1_is_rejected_and_unchanged(tmp_path: Path) -> No
     path = tmp_path / "node.db"
     open_database(path).close()
     connection = sqlite3.connect(path)
-    connection.execute("DELETE FROM _sqlite_migrations WHERE name <> 'v001_baseline'")
+    connection.execute("DELETE FROM _sqlite_migrations WHERE name NOT LIKE 'v001%'")
     connection.execute("UPDATE _sqlite_migrations SET name = 'm001_first_tables'")
     connection.commit()
     connection.close()

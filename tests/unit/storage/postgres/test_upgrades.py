@@ -37,7 +37,7 @@ def later_release() -> Iterator[None]:
 def test_database_of_version_0_1_is_rejected(tmp_path: Path) -> None:
     url = postgres.get_server().url(tmp_path / "node.db")
     db = database.PostgresDatabase(tmp_path / "node.db", url)
-    rename = "UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name = 'v001_baseline'"
+    rename = "UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name LIKE 'v001%'"
     db.write(lambda tx: tx.connection.execute(rename))
     db.close()
     for open_database in (database.PostgresDatabase, database.open_reader_database):
