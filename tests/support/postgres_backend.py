@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.storage import Database, transfer
+from coopnode.storage.migrations import MIGRATIONS
 from coopnode.storage.postgres.database import PostgresDatabase
 from coopnode.storage.postgres.dialect import GAPLESS_SEQ_TABLE, get_table_layouts
 from tests.support import postgres
@@ -22,6 +23,8 @@ from tests.support import postgres
 open_databases: list[RedirectedDatabase] = []
 _free_schemas: deque[str] = deque()
 _schema_numbers = count()
+_MIGRATION_COUNT = len(MIGRATIONS)
+"""A schema to which a test has applied further migrations cannot be reused."""
 
 
 class RedirectedDatabase(PostgresDatabase):
@@ -57,7 +60,7 @@ class RedirectedDatabase(PostgresDatabase):
         super().close()
         if self in open_databases:
             open_databases.remove(self)
-            if all(other.path != self.path for other in open_databases):
+            if len(MIGRATIONS) == _MIGRATION_COUNT and all(other.path != self.path for other in open_databases):
                 _free_schemas.append(self._url)
 
 
