@@ -18,11 +18,11 @@ from coopnode.common.errors import truncate_input
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_date_ms, query
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.audit_log import AuditFilter, AuditRow
 
 log = logging.getLogger(__name__)
-DAY_MS = 86_400_000
 RETENTION_DAYS = 365
 NOTICE_DAYS = 7
 """How long a sensitive change is shown on the owner's dashboard, and how long sending its notice is retried."""

@@ -34,6 +34,7 @@ from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
@@ -92,7 +93,6 @@ PROFILE_FIELDS = (
     "opening_hours",
     "logo",
 )
-DAY_MS = 86_400_000
 MAX_CACHED_LISTINGS = 2_000
 
 _parse_head = lru_cache(maxsize=1_024)(head.decode_head)  # Heads are read far more often than they change.

@@ -11,8 +11,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import charter
-from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES, VotingRule
+from coopnode.protocol.governance.charter import DEFAULT_RULES, VotingRule
 from coopnode.protocol.governance.parameters import PolicyValue
 
 

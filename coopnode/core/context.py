@@ -43,6 +43,7 @@ from coopnode.protocol.catalog.quota import (
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.crypto import identity
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.invitation import InvitationCode
@@ -57,7 +58,6 @@ LAST_VERSION_KEY = "last_software_version"
 """Key in `meta`: the software version that last opened this data directory."""
 PUBLISHING_PAUSED_KEY = "publishing_paused"
 """Key in `meta`: set while a change is queued in several transactions, so that no part is published alone."""
-DAY_MS = 24 * 3600 * 1000
 NO_MESSAGING_FIELDS: Mapping[str, Any] = {"relays": []}
 """Messaging fields in the published contact details of a node that accepts no direct messages."""
 

@@ -22,6 +22,7 @@ from coopnode.goal_rooms.notifications import (
 )
 from coopnode.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import (
     COMMITMENT,
     ITEM_KEY_BYTES,
@@ -151,7 +152,7 @@ def add_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     fields = {
         "metric": matches[0]["name"],
         "value": parsing.parse_decimal(value, matches[0].get("unit", "")),
-        "date_ms": actor.now_ms - actor.now_ms % parsing.DAY_MS if date_ms is None else date_ms,
+        "date_ms": actor.now_ms - actor.now_ms % DAY_MS if date_ms is None else date_ms,
         "text": get_text(form, "text"),
     }
     return [actor.add_item(READING, fields)]

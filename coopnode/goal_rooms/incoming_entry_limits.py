@@ -17,6 +17,7 @@ from weakref import WeakKeyDictionary
 from coopnode.goal_rooms import service
 from coopnode.goal_rooms.service import REDUCER_WORK, DecodedRoomEntry, LoadedRoom, load_room
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.goal_rooms.changes import ChangeKind, RoomRole
@@ -29,10 +30,8 @@ MAX_ROOM_BYTES = 256 * KIB * KIB
 """A room of this size accepts no more entries from others."""
 MAX_ROOTLESS_BYTES = 16 * KIB * KIB
 """Limit for a room whose first entry is missing, so that its participants are unknown."""
-DAY_MS = 24 * 3600 * 1000
 MAX_NEW_ROOMS_PER_DAY = 100
 """Maximum number of new rooms accepted from one member per day."""
-HOUR_MS = 3600 * 1000
 MAX_WORK_PER_HOUR = 1_000_000
 """Room changes that one sender may make this node process per hour: about 30 seconds of work."""
 _work_by_member: dict[tuple[bytes, bytes], tuple[int, int]] = {}

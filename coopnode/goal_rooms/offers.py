@@ -18,10 +18,11 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.goal_rooms import parsing, service
 from coopnode.goal_rooms.actions import ChangeDict, RoomActor, edit_item
-from coopnode.goal_rooms.parsing import DAY_MS, ActionInput, get_line, get_text, require_text
+from coopnode.goal_rooms.parsing import ActionInput, get_line, get_text, require_text
 from coopnode.goal_rooms.service import MEMBER_SEAT
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 from coopnode.protocol.messaging.messages import get_party_member_id

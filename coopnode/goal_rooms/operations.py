@@ -26,7 +26,7 @@ from coopnode.goal_rooms import (
     views,
 )
 from coopnode.goal_rooms.actions import ChangeDict, RoomActor
-from coopnode.goal_rooms.parsing import DAY_MS, ActionInput
+from coopnode.goal_rooms.parsing import ActionInput
 from coopnode.goal_rooms.rpc_schemas import (
     CreateRoom,
     GetRoom,
@@ -43,6 +43,7 @@ from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomA
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.goal_rooms.templates import TEMPLATES
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import TASK, ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.messaging import messages
 from coopnode.sales.storefronts.sections import resolve_member

@@ -14,10 +14,10 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError,
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_figure
 from coopnode.core.rpc import parse_date_ms
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 
 ActionInput = Mapping[str, Any]
-DAY_MS = 24 * 3600 * 1000
 MAX_YEARS = 30
 """How far from today a date may lie."""
 MAX_DIGITS = 15

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from coopnode.goal_rooms import notifications, service
 from coopnode.goal_rooms.notifications import RoomNotificationKind
-from coopnode.goal_rooms.parsing import DAY_MS
 from coopnode.goal_rooms.service import LoadedRoom
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id

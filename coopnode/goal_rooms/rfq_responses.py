@@ -34,6 +34,7 @@ from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.protocol.goal_rooms.changes import ChangeKind, RoomRole
@@ -50,7 +51,6 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.rfq_responses import RfqResponseRow
 
 log = logging.getLogger(__name__)
-DAY_MS = 24 * 3600 * 1000
 MAX_RESPONSES_PER_DAY = 100
 """Maximum RFQs of this node that one member may respond to per day, to limit spam."""
 MAX_RESPONSE_REVISIONS = 50

@@ -26,7 +26,6 @@ from coopnode.goal_rooms.notifications import (
     is_unanswered_by,
     iter_due_times,
 )
-from coopnode.goal_rooms.parsing import DAY_MS
 from coopnode.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.goal_rooms.schemas import (
     GoalComparisonSchema,
@@ -51,6 +50,7 @@ from coopnode.goal_rooms.schemas import (
     TermsSignatureSchema,
     TrackedMetricSchema,
 )
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO, TASK
 from coopnode.protocol.goal_rooms.models import GoalProposal, GoalRoom, RoomChatMessage, RoomItem, RoomParticipant
 from coopnode.protocol.messaging.messages import get_party_member_id

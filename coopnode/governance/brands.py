@@ -35,11 +35,11 @@ from coopnode.governance.content_rpc_schemas import (
 from coopnode.governance.guide_markup import get_image_name
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 
 MAX_BRAND_KEY_BYTES = 40
 """Leaves room for a member ID and a timestamp in a record key."""
-DAY_MS = 86_400_000
 _URL_SCHEMES = ("https://", "http://")
 
 

@@ -16,8 +16,9 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
 from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, TieSchema, VotingRuleSchema
 from coopnode.protocol.crypto import signing
+from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule, parse_rule
+from coopnode.protocol.governance.charter import VotingRule, parse_rule
 from coopnode.protocol.governance.parameters import (
     CATEGORY_PREFIX,
     CRITERION_PREFIX,
@@ -39,7 +40,6 @@ Phrase = Callable[[NameResolver], Message]
 
 RANKED_BALLOT_WEIGHT = 100_000
 """Initial weight of a ranked ballot; see protocol/spec/voting.md."""
-_MINUTE_MS, _HOUR_MS = 60 * SECOND_MS, 3_600 * SECOND_MS
 
 
 def make_phrase(text: str, /, **values: str | bytes | int | Callable[[NameResolver], str | Message]) -> Phrase:
@@ -136,10 +136,10 @@ def format_duration(ms: int) -> str:
     """Format a duration, such as "14 days" or "36 hours"."""
     if ms >= DAY_MS and ms % DAY_MS == 0:
         return ngettext("{number} day", "{number} days", ms // DAY_MS)
-    if ms >= _HOUR_MS and ms % _HOUR_MS == 0:
-        return ngettext("{number} hour", "{number} hours", ms // _HOUR_MS)
-    if ms >= _MINUTE_MS and ms % _MINUTE_MS == 0:
-        return ngettext("{number} minute", "{number} minutes", ms // _MINUTE_MS)
+    if ms >= HOUR_MS and ms % HOUR_MS == 0:
+        return ngettext("{number} hour", "{number} hours", ms // HOUR_MS)
+    if ms >= MINUTE_MS and ms % MINUTE_MS == 0:
+        return ngettext("{number} minute", "{number} minutes", ms // MINUTE_MS)
     if ms >= SECOND_MS and ms % SECOND_MS == 0:
         return ngettext("{number} second", "{number} seconds", ms // SECOND_MS)
     return f"{ms} ms" if ms else _("0 seconds")

@@ -12,9 +12,9 @@ from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance.rpc_schemas import OperatorAlert
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, statements
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement

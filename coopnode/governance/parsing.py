@@ -15,9 +15,8 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.unicode import normalize_unicode
+from coopnode.protocol.durations import DAY_MS, SECOND_MS
 
-SECOND_MS = 1_000
-DAY_MS = 86_400 * SECOND_MS
 _UNITS_MS = {
     "s": SECOND_MS,
     "m": 60 * SECOND_MS,

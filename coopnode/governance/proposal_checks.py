@@ -17,8 +17,9 @@ from coopnode.common.i18n import Message
 from coopnode.governance import labels, parsing
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
+from coopnode.protocol.durations import SECOND_MS
 from coopnode.protocol.governance import effects, holds, member_effects, parameters
-from coopnode.protocol.governance.charter import RULE_BOUNDS, SECOND_MS
+from coopnode.protocol.governance.charter import RULE_BOUNDS
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, PolicyValue
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import TELLER_SEATS, CoopState

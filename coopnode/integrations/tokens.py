@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from coopnode.accounts.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
-from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations.names import parse_name
@@ -23,6 +23,7 @@ from coopnode.integrations.rpc_schemas import (
     ListApiTokens,
     RevokeApiToken,
 )
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.api_tokens import ApiTokenRow
 

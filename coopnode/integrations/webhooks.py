@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.core import keystore
-from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations.names import parse_name
@@ -31,6 +31,7 @@ from coopnode.integrations.rpc_schemas import (
     WebhookEndpointView,
 )
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
+from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.orders.integration_events import ORDER_EVENT_TYPES, OTHER_ORDER_EVENT_TYPE
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow, JobStatus

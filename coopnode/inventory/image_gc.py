@@ -18,13 +18,13 @@ from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import idle
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.durations import DAY_S
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageFile, ImageStore
 
 log = logging.getLogger(__name__)
 
 INITIAL_DELAY_S, INTERVAL_S = 15 * 60.0, 24 * 3_600.0
-DAY_S = 86_400
 TOUCH_AFTER_DAYS = 10
 """The age at which a referenced image's modification time is refreshed."""
 RETENTION_DAYS = 30 + TOUCH_AFTER_DAYS

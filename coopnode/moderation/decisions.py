@@ -35,9 +35,9 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.moderation import HidingRecord, ModerationTarget, compute_fingerprints
 from coopnode.protocol.catalog.records import HIDDEN, LISTING
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import holds
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.revisions import MAX_HOLD_WINDOW_MS
 from coopnode.protocol.governance.state import HoldEntry
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC

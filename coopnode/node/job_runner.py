@@ -11,9 +11,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from coopnode.core.context import DAY_MS
 from coopnode.core.jobs import JobHost, JobKind, JobResult, describe_cause, log_failure
 from coopnode.core.supervision import idle
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.jobs import JobRow, JobStatus
 

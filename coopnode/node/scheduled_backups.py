@@ -14,13 +14,13 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
 from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.protocol.durations import HOUR_MS
 from coopnode.storage import StorageError
 
 with lazy_imports():
     from coopnode.node import backup, operations
 
 log = logging.getLogger(__name__)
-HOUR_MS = 3_600_000
 RETRY_MS = HOUR_MS // 4
 MAX_BACKUP_S = 6 * 3600.0
 """A backup that takes longer is reported as stalled."""

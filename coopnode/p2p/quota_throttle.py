@@ -26,7 +26,6 @@ from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.quota import (
-    MINUTE_MS,
     AuthorRateLimiter,
     QuotaCost,
     TokenBucket,
@@ -34,6 +33,7 @@ from coopnode.protocol.catalog.quota import (
     get_statement_cost,
     make_connection_bucket,
 )
+from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import GossipItem, ItemKind

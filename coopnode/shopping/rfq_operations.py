@@ -13,13 +13,13 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog.records import RFQ
+from coopnode.protocol.durations import DAY_MS
 from coopnode.shopping import rfqs as shopping_rfqs
 from coopnode.shopping import views
 from coopnode.shopping.parser import parse
 from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs, OpenRfqList, PostedRfq, RemoveRfq
 from coopnode.storage import Transaction
 
-DAY_MS = 86_400_000
 MAX_RFQ_DAYS = 366
 
 

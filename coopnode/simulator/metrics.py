@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from coopnode.protocol.durations import DAY_S
 from coopnode.simulator.cluster import SimulatedCluster
 from coopnode.simulator.recorder import KIND_NAMES, BroadcastTrace
 
 SimulationMetrics = dict[str, Any]
-DAY_S = 86_400
 
 
 def get_percentile(values: Sequence[int], fraction: float) -> int:

@@ -22,6 +22,7 @@ from pathlib import Path
 from coopnode.common.data_dir import mkdir_durably, write_durably
 from coopnode.common.errors import NodeError
 from coopnode.common.image_processing import LARGE_SIZE_PX, resize_image
+from coopnode.protocol.durations import HOUR_S
 
 log = logging.getLogger(__name__)
 
@@ -30,7 +31,6 @@ MAX_CACHE_BYTES = 256 * MB
 """Default size limit of the cache of other members' images."""
 OWN_DIRECTORY = "own"
 _NAME_PATTERN = re.compile(r"[0-9a-f]{64}(-[0-9]{1,4})?")
-_HOUR_S = 3_600
 _EVICTION_DIVISOR = 16
 """Eviction runs each time 1/N of the cache limit has been written."""
 
@@ -172,7 +172,7 @@ class ImageStore:
         """
         bytes_by_hour: Counter[int] = Counter()
         for file in self.iter_cached_images():
-            bytes_by_hour[int(file.last_used_s // _HOUR_S)] += file.size
+            bytes_by_hour[int(file.last_used_s // HOUR_S)] += file.size
         excess_bytes = bytes_by_hour.total() - self._max_cache_bytes + self._max_cache_bytes // _EVICTION_DIVISOR
         if excess_bytes <= 0:
             return
@@ -183,7 +183,7 @@ class ImageStore:
                 break
         cutoff_bytes = remaining_bytes + bytes_by_hour[cutoff_hour]  # Bytes to delete from the cutoff hour.
         for file in self.iter_cached_images():
-            hour = int(file.last_used_s // _HOUR_S)
+            hour = int(file.last_used_s // HOUR_S)
             if hour > cutoff_hour or (hour == cutoff_hour and cutoff_bytes <= 0):
                 continue
             cutoff_bytes -= file.size if hour == cutoff_hour else 0

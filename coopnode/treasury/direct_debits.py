@@ -20,9 +20,10 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
-from coopnode.protocol.treasury.sales import DAY_MS, to_month
+from coopnode.protocol.treasury.sales import to_month
 from coopnode.sales.bank import pain
 from coopnode.storage import Transaction
 from coopnode.treasury import billing_statements, reports

@@ -18,6 +18,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.governance.operations import find_proposal
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import (
@@ -27,7 +28,7 @@ from coopnode.protocol.treasury.journal import (
     PASS_THROUGH_KINDS,
     PER_MEMBER_KINDS,
 )
-from coopnode.protocol.treasury.sales import DAY_MS, to_month
+from coopnode.protocol.treasury.sales import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.sales.bank.transfers import parse_party
 from coopnode.storage import Transaction

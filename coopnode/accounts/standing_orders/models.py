@@ -14,6 +14,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.governance.procedure.schedule import find_zone
+from coopnode.protocol.durations import HOUR_MS
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.shipping.schedules import DeliverySchedule, to_timestamp_ms
@@ -22,7 +23,6 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.standing_orders import StandingOrderRow
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
-HOUR_MS = 3_600_000
 ORDER_MINUTE = 6 * 60
 """Orders leave at 06:00 local time."""
 NOTICE_LEAD_MS, MIN_NOTICE_MS = 48 * HOUR_MS, 12 * HOUR_MS

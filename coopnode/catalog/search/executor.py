@@ -53,6 +53,7 @@ from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.catalog.seller_share import get_seller_share
 from coopnode.common.units import BaseUnit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import HOUR_MS
 
 MIN_RESULTS = 10
 """With fewer matches of all words, listings that have at least two of the words are shown too."""
@@ -65,8 +66,7 @@ _LISTING_PAGE_SIZE = 20
 """The first page of results that are read by offset. It is fixed, so that positions do not depend on the limit."""
 _MAX_SKIPPED_HITS, _MAX_UNUSED_HITS = 16, 200
 """When looking for other sellers: hits to skip before querying again, and hits of one seller to try."""
-_HOUR_MS = 3_600_000
-_FRESHNESS_TIERS_MS = (_HOUR_MS, 24 * _HOUR_MS, 7 * 24 * _HOUR_MS, 30 * 24 * _HOUR_MS)
+_FRESHNESS_TIERS_MS = (HOUR_MS, 24 * HOUR_MS, 7 * 24 * HOUR_MS, 30 * 24 * HOUR_MS)
 """Freshness is sorted in tiers. Otherwise frequent publishers would always rank first and results would shift."""
 _SORT_COLUMNS = {SearchSort.PRICE: PRICE, SearchSort.UNIT_PRICE: UNIT_PRICE}
 _Page = list[tuple[RankedHit, ProductHit]]

@@ -13,6 +13,7 @@ from dataclasses import dataclass, fields
 from hashlib import blake2b
 
 from coopnode.catalog.search import tokenizer
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
 
 SCORE_SCALE = 100
@@ -26,7 +27,6 @@ EQUAL_SHARE = 0.3
 _LENGTH_OFFSET = 8
 """Corresponds to BM25 with k1 = 1.2, b = 0.75 and an average title of 5.5 words."""
 _PRIME = 2**61 - 1
-_DAY_MS = 86_400_000
 DEFAULT_RADIUS_M = 50_000
 """Distance beyond which a seller gets no proximity score, unless the buyer sets a radius."""
 
@@ -107,7 +107,7 @@ def score_seller(
     return (
         0 if distance_m is None else score_distance(weights.proximity, distance_m, within_m),
         weights.criterion * SCORE_SCALE * criteria_count,
-        weights.freshness * SCORE_SCALE if age_ms is not None and age_ms < _DAY_MS else 0,
+        weights.freshness * SCORE_SCALE if age_ms is not None and age_ms < DAY_MS else 0,
     )
 
 

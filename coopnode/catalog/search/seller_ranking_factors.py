@@ -14,6 +14,7 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking_context import RankingContext, SellerSignals, group_sellers_by_score
 from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_PUBLIC
@@ -24,7 +25,6 @@ CACHE_TTL_MS = 15_000
 MemberLocations = Mapping[bytes, tuple[int, int]]
 """Maps member ID to (latitude, longitude) in degrees times 10^7."""
 
-_DAY_MS = 86_400_000
 _EARTH_RADIUS_M = 6_371_009
 
 
@@ -73,7 +73,7 @@ class SellerSignalsCache:
             }
         return RankingContext(
             weights=snapshot.weights,
-            seed=ranking.derive_daily_seed(state.block_id, now_ms // _DAY_MS),
+            seed=ranking.derive_daily_seed(state.block_id, now_ms // DAY_MS),
             sellers=sellers,
             sellers_by_score=snapshot.sellers_by_score,
         )

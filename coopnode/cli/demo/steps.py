@@ -48,7 +48,7 @@ from coopnode.governance.rpc_schemas import (
 from coopnode.inventory.importers.runner import ImportOptions, run_import
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.node.setup.new_node import create_node
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.customers.rpc_schemas import ListCustomers
 from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.shopping.rpc_schemas import PlanShoppingTrip

@@ -33,8 +33,9 @@ from coopnode.governance.procedure.rpc_schemas import (
 )
 from coopnode.governance.rpc_schemas import ProposalView
 from coopnode.governance.views import GovernanceView
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import effects, parameters, proxies, revisions, statements
-from coopnode.protocol.governance.charter import DAY_MS, RULE_FIELDS
+from coopnode.protocol.governance.charter import RULE_FIELDS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.storage import Transaction
 

@@ -10,10 +10,10 @@ from urllib.parse import urlsplit
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.durations import MINUTE_S
 
 CONFIRMED_DOUBTS_PREFIX = "feed_doubts:"
 """With a feed's name, the key in `meta` for the questions about its file that the seller has confirmed."""
-MINUTE_S = 60
 MAX_INTERVAL_S = 30 * 24 * 60 * MINUTE_S
 _NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
 

@@ -43,6 +43,7 @@ from coopnode.inventory.importers import reimport_protection
 from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.reader import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows
+from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.feeds import FeedRow
 
@@ -340,7 +341,7 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
     failures = current.failures + 1 if run.status is FeedRunStatus.FAILED else 0
     wait_s = config.interval_s
     if failures:
-        wait_s = int(min(max(wait_s, models.MINUTE_S) * 2 ** min(failures - 1, 10), MAX_BACKOFF_S))
+        wait_s = int(min(max(wait_s, MINUTE_S) * 2 ** min(failures - 1, 10), MAX_BACKOFF_S))
     finished_ms = run.started_at_ms + run.duration_ms
     # Local files have their own polling schedule, but failures still back off.
     next_ms = finished_ms + wait_s * 1_000 if failures or config.kind not in LOCAL_KINDS else 0

@@ -37,13 +37,13 @@ from coopnode.inventory.rpc_schemas import (
 )
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 
 UNDO_DAYS = 30
 """How long an import can be undone. After that, the images that it replaced may have been deleted."""
-_DAY_MS = 24 * 60 * 60 * 1_000
 _SIZE_BYTES = 4
 
 
@@ -203,7 +203,7 @@ def _get_status(tx: Transaction, context: NodeContext) -> ImportStatus:
 
 
 def _can_undo(last: LastImport, context: NodeContext) -> bool:
-    return not last.is_undone and context.env.now_ms() < last.imported_at_ms + UNDO_DAYS * _DAY_MS
+    return not last.is_undone and context.env.now_ms() < last.imported_at_ms + UNDO_DAYS * DAY_MS
 
 
 # The plan file: batches, each after its size, and then the summary, before its size.

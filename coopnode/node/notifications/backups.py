@@ -6,7 +6,7 @@ from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.node.scheduled_backups import BackupScheduler
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 

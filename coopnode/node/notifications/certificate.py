@@ -7,7 +7,7 @@ from coopnode.core.context import NodeContext
 from coopnode.node.https.manager import CertificateManager
 from coopnode.node.https.models import CertificateState
 from coopnode.node.notifications.channels import OutgoingNotification
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 

@@ -31,7 +31,7 @@ from coopnode.node.notifications.channels import (
 )
 from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Generic, TypeVar
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 
 K = TypeVar("K")
-DAY_MS = 86_400_000
 MAX_DAILY_COUNTS = 10_000
 """Beyond this many counts, the smaller half is forgotten."""
 _MONTH_KEY, _BYTES_KEY = "circuit_relay_month", "circuit_relay_bytes"

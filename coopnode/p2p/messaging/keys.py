@@ -11,12 +11,11 @@ from itertools import pairwise
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.protocol.crypto import encryption, keys
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import ENCRYPTION_KEY_ROTATION_MS, RELAY_RETENTION_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.relay import MessagingKeyRow
-
-DAY_MS = 24 * 3600 * 1000
 
 
 def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:

@@ -13,9 +13,9 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.limits import MAX_DELTA_BYTES, MAX_DELTA_OPS, MIB
 
-MINUTE_MS = 60_000
 HEADS_BURST_MS = 10_000
 """Burst window for new catalog versions. Shorter than a minute because every node must verify each one."""
 MIN_CONNECTION_RATE_PER_MINUTE = 30_000

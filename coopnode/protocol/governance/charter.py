@@ -12,11 +12,9 @@ from fractions import Fraction
 from typing import Any
 
 from coopnode.protocol import validation
+from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.tally.majority import HALF
-
-SECOND_MS = 1_000
-DAY_MS = 24 * 3_600 * SECOND_MS
 
 ORDINARY, NUMBER, SPENDING = "ordinary", "number", "spending"
 ADMISSION, SUSPENSION, EXPULSION, APPEAL = "admission", "suspension", "expulsion", "appeal"

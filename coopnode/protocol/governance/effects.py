@@ -13,6 +13,7 @@ from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import charter, holds, member_effects, parameters
 from coopnode.protocol.governance.blocks import validate_policy_value
@@ -23,7 +24,7 @@ from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_OPTIONS, MAX_POLICY_PAR
 
 TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
-MAX_TERM_MS = 10 * 366 * charter.DAY_MS
+MAX_TERM_MS = 10 * 366 * DAY_MS
 MOTION, MEDIAN = "yes_no", "number"
 EffectFields = Mapping[str, Any]
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
@@ -215,7 +216,7 @@ EFFECTS: dict[str, EffectDefinition] = {
         {
             "office": _OFFICE,
             "candidates": validation.array(_MEMBER, 1, MAX_OPTIONS),
-            "term_ms": validation.integer(charter.SECOND_MS, MAX_TERM_MS),
+            "term_ms": validation.integer(SECOND_MS, MAX_TERM_MS),
         },
         charter.ELECTION,
         _enact_elect,

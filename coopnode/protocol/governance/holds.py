@@ -15,9 +15,9 @@ from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import FINGERPRINTS, ModerationTarget
 from coopnode.protocol.catalog.office_records import STEWARD
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, HoldEntry
 from coopnode.protocol.governance.statements import SignedStatement

@@ -13,10 +13,10 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import holds
 from coopnode.protocol.governance.admission import admit_member, verify_application
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOMER, CoopState
 from coopnode.protocol.governance.statements import SignedStatement

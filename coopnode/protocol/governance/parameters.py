@@ -10,9 +10,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from coopnode.protocol.catalog import quota
+from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import charter
-from coopnode.protocol.governance.charter import CHARTER, DAY_MS, NUMBER, ORDINARY, SECOND_MS, SPENDING
+from coopnode.protocol.governance.charter import CHARTER, NUMBER, ORDINARY, SPENDING
 
 CRITERION_PREFIX = "criterion_"
 """Prefix of the parameters that define a membership criterion as a yes/no question."""

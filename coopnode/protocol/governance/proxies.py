@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import replace
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, ProxyEntry
 from coopnode.protocol.governance.statements import SignedStatement

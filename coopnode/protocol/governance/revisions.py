@@ -10,9 +10,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import DAY_MS, RULE_BOUNDS, VotingRule
+from coopnode.protocol.governance.charter import RULE_BOUNDS, VotingRule
 from coopnode.protocol.governance.statements import SignedStatement
 
 WORDING_FIELDS = ("title", "text", "options", "seats", "effect")

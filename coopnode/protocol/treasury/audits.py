@@ -15,6 +15,7 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_DIRECT_MESSAGE_BYTES
@@ -35,7 +36,7 @@ from coopnode.protocol.treasury.sales_reports import (
 
 AUDIT = "audit"
 """Kind of the messages in which a treasurer requests evidence and a member supplies it."""
-RESPONSE_PERIOD_MS = 7 * sales.DAY_MS
+RESPONSE_PERIOD_MS = 7 * DAY_MS
 """How long a member has to respond before the other member's evidence counts alone."""
 MAX_PART_BYTES = 2**19
 MAX_MESSAGES_PER_SIDE = 128

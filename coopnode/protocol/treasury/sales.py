@@ -13,6 +13,7 @@ from itertools import accumulate
 from typing import Any
 
 from coopnode.protocol.catalog import trie
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import commissions, group_buys
@@ -22,7 +23,6 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 
 BP_SCALE = 10_000
-DAY_MS = 24 * 3600 * 1000
 FULFILLED_STATUSES = frozenset({OrderStatus.RECEIVED, OrderStatus.COMPLETED})
 DELIVERY_PERIOD_MS = 14 * DAY_MS
 """Goods count as delivered this long after the first shipment, since few buyers confirm receipt."""

@@ -15,6 +15,7 @@ from itertools import count
 from coopnode.common.errors import NodeError
 from coopnode.core.rpc import parse_date_ms
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.bank import duplicates
@@ -160,7 +161,7 @@ def _record(
 ) -> str:
     """Send the order's event and return the outcome."""
     number = len(_list_recorded(order, row))
-    noon_ms = parse_date_ms(row.booked_on) + status.DAY_MS // 2  # the same date in nearly every time zone
+    noon_ms = parse_date_ms(row.booked_on) + DAY_MS // 2  # the same date in nearly every time zone
     is_refund = row.amount_minor < 0 and not row.is_reversal
     reported = ReportedTransaction(
         PAYMENT_ID_PREFIX + row.id + (f"/{number}" if number else ""),

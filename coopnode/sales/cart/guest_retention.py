@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart.large_carts import CART_MAX_AGE_S
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE
 
-DAY_MS = 24 * 3600 * 1000
 INACTIVE_DAYS = 180
 """An order with no activity for this long counts as ended, since few buyers confirm receipt."""
 ACCOUNT_INACTIVE_DAYS = 730

@@ -9,6 +9,7 @@ from typing import Any
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, decode_private_part
 from coopnode.protocol.orders import trade_accounts
@@ -16,7 +17,6 @@ from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUN
 from coopnode.sales.customers import accounts, balances, monthly_invoices, moves
 from coopnode.sales.customers.notifications import TradeEvent, notify_customer, notify_seller
 from coopnode.sales.guests import blocklist
-from coopnode.sales.payments.status import DAY_MS
 from coopnode.storage.tables.trade_accounts import CreditEntryRow, TradeAccountRow
 
 MAX_PENDING_PER_NODE = 200

@@ -16,6 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
@@ -27,7 +28,6 @@ from coopnode.sales.invoices.issuing import InvoiceDraft
 from coopnode.sales.orders.handlers import MAX_MESSAGES_PER_SIDE
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
 from coopnode.sales.payments import recording, references
-from coopnode.sales.payments.status import DAY_MS
 from coopnode.storage.tables.messages import MAX_INT64
 
 log = logging.getLogger(__name__)

@@ -27,9 +27,9 @@ from coopnode.protocol.catalog.discounts import (
     MUTUAL,
     DiscountRule,
 )
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import MAX_KEY_BYTES
-from coopnode.protocol.treasury.sales import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts.rpc_schemas import DiscountList, DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
 from coopnode.storage import Transaction

@@ -16,6 +16,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_VALUE_BYTES
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
@@ -46,7 +47,6 @@ from coopnode.sales.storefronts.sections import resolve_member
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
-DAY_MS = 24 * 3600 * 1000
 MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)
 _CONTACT_FIELDS = ("name", "phone")

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.guests import email_quotas
 from coopnode.sales.guests.email_quotas import KEY_BYTES, EmailPurpose
 from coopnode.storage import Transaction

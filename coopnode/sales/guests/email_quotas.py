@@ -15,10 +15,10 @@ from coopnode.common.clients import current_client
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
-from coopnode.core.context import DAY_MS, NodeContext
+from coopnode.core.context import NodeContext
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.storage import Transaction
 
-HOUR_MS = DAY_MS // 24
 KEY_BYTES = 16
 MAX_REPEATS_PER_HOUR = 5
 _REPEAT = "repeat"

@@ -11,13 +11,14 @@ from datetime import UTC, date
 
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.payments import is_collected_in_person
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import limits, messages
-from coopnode.sales.payments.status import DAY_MS, PREPAID_KINDS, get_payment_kind, iter_events
+from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind, iter_events
 from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.storage import Transaction
 

@@ -15,6 +15,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRIVATE_BYTES
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -41,7 +42,6 @@ from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get
 from coopnode.sales.payments.status import is_invoiced_monthly
 from coopnode.storage import Transaction
 
-DAY_MS = 24 * 3_600 * 1_000
 _MAX_HOLDER_BYTES = 70
 """The limit for an account holder's name in a bank transfer."""
 _PRIVATE_OVERHEAD_BYTES = 100

@@ -19,6 +19,7 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import QUANTITY_PLACES, decode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events, reducer
@@ -31,7 +32,6 @@ from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
 from coopnode.storage import Transaction
 from coopnode.storage.tables.offers import OfferRow
 
-DAY_MS = 24 * 3600 * 1000
 MAX_VALID_DAYS = 365
 MAX_QUANTITY = 10**9
 UNAVAILABLE_MESSAGE = "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one."

@@ -15,6 +15,7 @@ from coopnode.governance import parameter_history
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import decode_record
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
@@ -130,7 +131,7 @@ def _do_agree(first: AccountEntry, second: AccountEntry) -> bool:
 
 def get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
     """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
-    membership, window_start_ms = context.require_membership(), at_ms - sales.DAY_MS
+    membership, window_start_ms = context.require_membership(), at_ms - DAY_MS
     current = membership.roster.policy_entries.get(FEE_PARAMETER)
     if current is None or current.since_ms <= window_start_ms:
         return parameters.get_int_parameter(membership.roster.policy, FEE_PARAMETER)

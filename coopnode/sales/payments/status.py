@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal, TypeVar
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.sales.payments.schemas import PaymentStatusName
 
 _StatusT = TypeVar("_StatusT", bound=str)
-DAY_MS = 24 * 3_600 * 1_000
 PREPAID_KINDS = frozenset({PaymentKind.TRANSFER, PaymentKind.LINK, PaymentKind.STRIPE})
 ON_ACCOUNT = "on_account"
 """The name of the payment method under a trade account. Its kind is `invoice`."""

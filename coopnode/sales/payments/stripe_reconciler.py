@@ -24,6 +24,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobHost, JobKind, JobResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
@@ -45,7 +46,7 @@ if TYPE_CHECKING:
 
 MIN_INTERVAL_MS, MAX_INTERVAL_MS = 5_000, 30 * 60_000
 """An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these."""
-FOLLOW_UP_MS = 180 * status.DAY_MS
+FOLLOW_UP_MS = 180 * DAY_MS
 """How long a paid order is still checked for refunds and chargebacks. Buyers usually have 120 days to dispute."""
 MAX_LINKS_PER_ORDER = 20
 """Keeps a buyer from using up the seller's messages for the order, which are needed to record payments."""
@@ -72,7 +73,7 @@ class StripeReconciler:
         if is_waiting:
             return JobResult(cause, next_ms=now_ms + min(max(age_ms // 10, MIN_INTERVAL_MS), MAX_INTERVAL_MS))
         if age_ms < FOLLOW_UP_MS and any(session.state is SessionState.PAID for session in sessions):
-            return JobResult(next_ms=now_ms + max(age_ms // 30, status.DAY_MS))
+            return JobResult(next_ms=now_ms + max(age_ms // 30, DAY_MS))
         await self._host.write(_stop_checking, job)
         return JobResult()
 

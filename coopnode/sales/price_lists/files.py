@@ -34,10 +34,10 @@ from coopnode.inventory.importers.tables import (
     format_columns,
 )
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_SKU_BYTES
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
-from coopnode.protocol.treasury.sales import DAY_MS
 from coopnode.storage.tables.price_lists import PriceListRow
 
 ALL_PRODUCTS = "*"

@@ -11,6 +11,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -90,7 +91,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> tuple
         context,
         items,
         buyer=order.buyer,
-        until_ms=terms.now_ms + request.days * offers.DAY_MS,
+        until_ms=terms.now_ms + request.days * DAY_MS,
         currency=currency,
         shipping_fee_minor=parse_price_input(request.shipping_fee, currency) if request.shipping_fee.strip() else None,
         text=request.text.replace("\r\n", "\n"),

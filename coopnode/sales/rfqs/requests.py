@@ -14,6 +14,7 @@ from coopnode.common.i18n import get_locale
 from coopnode.common.money import parse_quantity_input
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -21,7 +22,7 @@ from coopnode.sales.cart.checkout import MAX_SELLERS_PER_CHECKOUT
 from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.orders import buyer_automation, company_keys, descriptions
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.offers import DAY_MS, MAX_VALID_DAYS
+from coopnode.sales.orders.offers import MAX_VALID_DAYS
 from coopnode.sales.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, RfqView, SendRfq
 from coopnode.storage.tables.companies import CompanyRow
 from coopnode.storage.tables.offers import SentRfqRow

@@ -20,6 +20,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.sales.storefronts import addresses, views
 from coopnode.sales.storefronts.rpc_schemas import (
@@ -38,7 +39,6 @@ from coopnode.sales.storefronts.rpc_schemas import (
 from coopnode.sales.storefronts.schemas import StorefrontListResponse
 from coopnode.storage import Transaction
 
-DAY_MS = 86_400_000
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 
 

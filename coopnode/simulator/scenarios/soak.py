@@ -16,6 +16,7 @@ from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.protocol.durations import DAY_MS, WEEK_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DEFAULT_RULES, ORDINARY
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -32,14 +33,12 @@ from coopnode.simulator.recorder import SimulationRecorder
 from coopnode.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.simulator.storage import SharedItems
 
-WEEK_MS = 7 * 24 * 3_600_000
 MAX_CONVERGENCE_S = 60.0
 UPGRADE_INTERVAL_WEEKS = 4
 """Interval at which nodes restart, one after another, for a software upgrade."""
 LONG_LIVED_NODE_STRIDE = 5
 """Every fifth node never restarts, and its memory use is measured."""
 QUARTERS = ("first", "second", "third", "fourth")
-DAY_MS = 24 * 3_600_000
 BYTES_PER_SEEN_ITEM = 1_000
 """Memory allowance per received gossip item, for the deduplication cache and the recent-item cache.
 

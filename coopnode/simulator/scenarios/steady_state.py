@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from coopnode.protocol.durations import DAY_S
 from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.simulator import metrics
 from coopnode.simulator.cluster import SimulatedCluster
-from coopnode.simulator.metrics import DAY_S, SimulationMetrics, TrafficMeter
+from coopnode.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.simulator.node import SimulatedNode
 from coopnode.simulator.parameters import InvalidSimulationError, SimulationParameters
 from coopnode.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run, get_fault_free_bounds

@@ -24,7 +24,7 @@ from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.address_policy import AddressKind, classify_url
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.parameters import get_criteria
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form

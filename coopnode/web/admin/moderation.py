@@ -19,8 +19,8 @@ from coopnode.moderation.rpc_schemas import (
     ProposeHold,
     UnhideTarget,
 )
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import holds
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.api.catalog import parse_int_param

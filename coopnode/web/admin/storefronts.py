@@ -18,6 +18,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_date_ms, parse_member_id
 from coopnode.governance import parsing as governance_parsing
+from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.storefronts import views
 from coopnode.sales.storefronts.rpc_schemas import (
@@ -44,7 +45,6 @@ from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/storefronts"
 ADD_ITEM_PATH = f"{PATH}/items"
-DAY_MS = 86_400_000
 LICENSE_FIELDS = ("name", "members", "commission", "category", "tag", "countries", "until")
 
 

@@ -17,12 +17,11 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.durations import DAY_MS, MINUTE_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.sessions import SessionRow
 from coopnode.storage.tables.users import UserRow
 
-MINUTE_MS = 60_000
-DAY_MS = 86_400_000
 LOGIN_LINK_TTL_MS = 10 * MINUTE_MS
 """Validity of a link from `coopnode login`."""
 INVITATION_TTL_MS = 3 * DAY_MS

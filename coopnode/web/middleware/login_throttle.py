@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import OrderedDict
 
 from coopnode.common.errors import NodeError
+from coopnode.protocol.durations import MINUTE_MS
 from coopnode.web.middleware.rate_limit import MAX_TRACKED_CLIENTS
 
-MINUTE_MS = 60_000
 MAX_FREE_ATTEMPTS = 5
 MAX_LOCKOUT_MS = 15 * MINUTE_MS
 FORGET_AFTER_MS = 24 * 60 * MINUTE_MS

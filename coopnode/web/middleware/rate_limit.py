@@ -14,7 +14,8 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 
 from aiohttp import web
 
-from coopnode.protocol.catalog.quota import MINUTE_MS, TokenBucket
+from coopnode.protocol.catalog.quota import TokenBucket
+from coopnode.protocol.durations import MINUTE_MS
 
 Networks = tuple[IPv4Network | IPv6Network, ...]
 TRUSTED_PROXIES_KEY = web.AppKey("proxies", Networks)

@@ -18,6 +18,7 @@ from coopnode.core import own_records
 from coopnode.core.supervision import idle
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.records import STOREFRONT
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageError, Transaction
 from coopnode.web.middleware.redirects import add_via, see_other
 from coopnode.web.middleware.responses import Handler, is_api_request
@@ -25,7 +26,6 @@ from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
 
 SAVE_INTERVAL_S = 30.0
 """Counts are saved in batches, because every write empties the response cache."""
-DAY_MS = 86_400_000
 _ROBOT = re.compile("bot|crawl|spider|preview", re.IGNORECASE)
 _STOREFRONT_PAGE = re.compile("/shop/(?:(?P<member>[0-9a-f]{40})/)?(?P<key>[^/]+)(?P<embed>/embed)?")
 

@@ -15,13 +15,13 @@ from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms.notifications import PendingRoomAction, RoomNotificationKind
 from coopnode.goal_rooms.schemas import RoomParticipantSchema, RoomScenarioSchema, TrackedMetricSchema
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.orders import descriptions as order_descriptions
 
 _ = i18n._
 WIDTH, HEIGHT, PADDING = 1_000, 100, 8
-DAY_MS = 86_400_000
 
 
 # Labels

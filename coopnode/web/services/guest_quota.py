@@ -9,13 +9,13 @@ from aiohttp import web
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.durations import HOUR_MS
 from coopnode.storage import Transaction
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 
 MAX_PER_CLIENT = 10
 MAX_PER_CLIENT_WHEN_BUSY = 2
 """Applies once half of the node's quota is used, so that a few clients cannot take the rest."""
-HOUR_MS = 3_600_000
 _MINUTES_PER_HOUR = 60
 """Slowing the limiter's clock by this factor turns its per-minute limit into a per-hour limit."""
 

@@ -34,6 +34,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.durations import DAY_S, HOUR_S
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
@@ -41,7 +42,7 @@ from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.api import catalog
 
 SIZES = {"small": THUMBNAIL_SIZE_PX, "medium": CARD_SIZE_PX, "large": LARGE_SIZE_PX}
-YEAR_S, HOUR_S = 365 * 86_400, 3_600
+YEAR_S = 365 * DAY_S
 IMAGE_CONTENT_TYPE = "image/webp"
 MAX_CONCURRENT_RESIZES = 2
 """Decoding takes tens of milliseconds of CPU time, and large images use a lot of memory."""

@@ -13,14 +13,13 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.governance.guide_markup import parse_markup
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
+from coopnode.protocol.durations import DAY_S
 from coopnode.sales.cart.large_carts import CART_MAX_AGE_S
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.legal.privacy import list_privacy_facts
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.shop.account.session import ORDERS_COOKIE_MAX_AGE_S
-
-_DAY_S = 86_400
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
@@ -52,8 +51,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
                 "version": version,
                 "facts": list_privacy_facts(tx, node.context.config) if has_facts else (),
                 "cookie_days": {
-                    "cart": CART_MAX_AGE_S // _DAY_S,
-                    "orders": ORDERS_COOKIE_MAX_AGE_S // _DAY_S,
+                    "cart": CART_MAX_AGE_S // DAY_S,
+                    "orders": ORDERS_COOKIE_MAX_AGE_S // DAY_S,
                 },
                 "parse_markup": parse_markup,
             }

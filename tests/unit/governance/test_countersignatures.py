@@ -14,7 +14,7 @@ from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.catalog import countersignatures as catalog_countersignatures
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import GetTreasuryReport, RecordJournalEntry

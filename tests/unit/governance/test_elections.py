@@ -11,8 +11,8 @@ from coopnode.governance.members.rpc_schemas import GetTellers
 from coopnode.governance.rpc_schemas import GetMinutes, GetProposal, ListProposals
 from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
 from coopnode.node.rpc_schemas import GetStatus
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc

@@ -16,7 +16,7 @@ from coopnode.governance.countersignatures import countersign_ended_terms
 from coopnode.protocol.catalog import office_records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED
 from coopnode.protocol.catalog.office_records import GUIDE
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc

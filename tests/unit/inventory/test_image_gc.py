@@ -10,8 +10,9 @@ import pytest
 
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory import image_gc
-from coopnode.inventory.image_gc import DAY_S, collect_unused_images
+from coopnode.inventory.image_gc import collect_unused_images
 from coopnode.protocol.catalog.records import LISTING, STOREFRONT
+from coopnode.protocol.durations import DAY_S
 from coopnode.protocol.encoding import encode
 from coopnode.sales import storefronts  # noqa: F401
 from coopnode.storage import Transaction

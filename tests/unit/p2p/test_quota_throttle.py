@@ -22,7 +22,7 @@ from coopnode.p2p import quota_throttle
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.quota_throttle import IDLE_EXPIRY_MS, MAX_DELAYED_STATEMENTS, MIN_COOLDOWN_MS, QuotaThrottle
 from coopnode.protocol.catalog.head import SignedHead, StreamVersion
-from coopnode.protocol.catalog.quota import MINUTE_MS
+from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.catchup import ReceivedItems

@@ -21,6 +21,7 @@ from coopnode.protocol.catalog import chunks, head, trie
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import block_validation, reconvene, statements
@@ -28,7 +29,6 @@ from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import CoopState, create_genesis_state
 from coopnode.protocol.governance.statements import SignedStatement

@@ -12,9 +12,9 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
 from coopnode.protocol.treasury import audits
-from coopnode.protocol.treasury.sales import DAY_MS
 from coopnode.sales.orders import buyer_automation, treasury_reporting
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, PriceLimit
 from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction

@@ -26,7 +26,7 @@ from coopnode.moderation import reports
 from coopnode.moderation.rpc_schemas import GetModerationLog, HideTarget, ListReports, ProposeHold, UnhideTarget
 from coopnode.node.notifications import moderation
 from coopnode.protocol.catalog.records import HIDDEN
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront

@@ -11,10 +11,10 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol import validation
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import effects, polls, proxies, revisions, statements, tally
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.state import CoopState

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import count
 
+from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretProgress
 from coopnode.protocol.governance.simplex import quorum_size

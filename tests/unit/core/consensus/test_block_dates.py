@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import block_validation, statements
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
 from tests.support.rpc import rpc

@@ -11,9 +11,9 @@ from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import LeaveCoop, ReactivateMembership, RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, LEFT
 from coopnode.protocol.governance.statements import FINAL
 from coopnode.protocol.limits import EPOCHS_PER_KEY

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from coopnode.governance.rpc_schemas import CreateProposal, SecondProposal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement

@@ -17,12 +17,13 @@ from coopnode.common.i18n import Message, use_locale
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.feeds import file_source, safety_checks
-from coopnode.inventory.feeds.models import MINUTE_S, build_feed_config
+from coopnode.inventory.feeds.models import build_feed_config
 from coopnode.inventory.feeds.rpc_schemas import GetFeedLog, PauseFeed, RemoveFeed
 from coopnode.inventory.feeds.run_log import FeedRunStatus
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import GetStatus
+from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.inventory.feeds.harness import HEADER, FeedHarness, make_rows, serve_http

@@ -7,6 +7,7 @@ import pytest
 from coopnode.p2p.messaging import keys
 from coopnode.protocol.crypto import encryption
 from coopnode.protocol.crypto import keys as crypto_keys
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import ENCRYPTION_KEY_ROTATION_MS, RELAY_RETENTION_MS
 from coopnode.storage import Transaction
@@ -25,7 +26,7 @@ def test_keys_rotate_monthly_and_outlive_relayed_messages(market: OrderEnvironme
     for public in (first, second):
         secret = context.database.read(keys.get_private_key, context, crypto_keys.compute_key_id(public))
         assert encryption.derive_encryption_public_key(secret) == public
-    clock.tick((RELAY_RETENTION_MS + keys.DAY_MS) / MINUTE_MS + 1)
+    clock.tick((RELAY_RETENTION_MS + DAY_MS) / MINUTE_MS + 1)
     context.write(keys.ensure_current_key, context)
     with pytest.raises(ProtocolError) as caught:
         context.database.read(keys.get_private_key, context, crypto_keys.compute_key_id(first))

@@ -13,7 +13,6 @@ from coopnode.protocol.catalog.head import SignedHead, StreamVersion
 from coopnode.protocol.catalog.quota import (
     DEFAULT_QUOTAS,
     HEADS_BURST_MS,
-    MINUTE_MS,
     QUOTA_BOUNDS,
     AuthorQuota,
     AuthorRateLimiter,
@@ -27,6 +26,7 @@ from coopnode.protocol.catalog.quota import (
     get_statement_cost,
     make_connection_bucket,
 )
+from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.limits import MAX_DELTA_BYTES, MAX_DELTA_OPS
 from tests.unit.protocol.builders import FAST_SETTINGS, MemoryCatalog, make_member
 

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, scheduled_effects, state_restoration
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollState
 from tests.unit.protocol.builders import (
     FAST_SETTINGS,

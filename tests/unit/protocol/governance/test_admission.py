@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, NEWCOMER
 from coopnode.protocol.limits import MAX_ATTESTED_NON_MEMBERS, MAX_STATEMENT_BYTES
 from tests.unit.protocol.builders import (

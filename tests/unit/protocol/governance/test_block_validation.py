@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import block_validation, reconvene
 from coopnode.protocol.governance.blocks import Block
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
 from coopnode.protocol.governance.statements import SignedStatement

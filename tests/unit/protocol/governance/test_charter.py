@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import charter
-from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES, RULE_BOUNDS, VotingRule
+from coopnode.protocol.governance.charter import DEFAULT_RULES, RULE_BOUNDS, VotingRule
 from tests.conformance import spec
 from tests.unit.protocol.builders import make_coop, raises_rejection
 

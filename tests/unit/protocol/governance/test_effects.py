@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import effects
-from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES
+from coopnode.protocol.governance.charter import DEFAULT_RULES
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import holds, scheduled_effects
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from tests.unit.protocol.builders import CoopHarness, make_coop, raises_rejection
 

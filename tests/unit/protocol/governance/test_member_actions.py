@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import block_validation
 from coopnode.protocol.governance.actions.membership_changes import is_equivocation
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, LEFT
 from coopnode.protocol.governance.statements import SignedStatement
 from tests.unit.protocol.builders import (

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import scheduled_effects
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, EXPELLED, NEWCOMER, CoopState
 from tests.unit.protocol.builders import (

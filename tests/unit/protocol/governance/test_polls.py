@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import polls
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState, PollTally
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import CountResult

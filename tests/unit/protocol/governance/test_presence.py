@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import presence, reconvene
-from coopnode.protocol.governance.charter import DAY_MS
 from tests.unit.protocol.builders import make_coop, make_member, raises_rejection
 from tests.unit.protocol.governance.test_member_actions import make_member_action
 

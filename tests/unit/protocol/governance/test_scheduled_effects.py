@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import scheduled_effects
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import DORMANT
 from tests.unit.protocol.builders import CoopHarness, make_coop, make_member
 from tests.unit.protocol.governance.test_admission import make_attestation

@@ -9,10 +9,10 @@ import pytest
 
 from coopnode.protocol.crypto.belenios import key_generation
 from coopnode.protocol.crypto.belenios.ballots import BallotOwner
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import polls, scheduled_effects, state_restoration, statements, tally
 from coopnode.protocol.governance.actions import poll_lifecycle
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.secret_ballots import elections, secrecy, trustees
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep

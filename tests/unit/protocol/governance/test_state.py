@@ -18,8 +18,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.protocol.catalog import trie
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import state
-from coopnode.protocol.governance.charter import DAY_MS, VotingRule
+from coopnode.protocol.governance.charter import VotingRule
 from coopnode.protocol.governance.polls import InterimResult, PollResult
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress

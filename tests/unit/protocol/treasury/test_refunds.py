@@ -11,10 +11,11 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import refunds, sales, sales_reports
-from coopnode.protocol.treasury.sales import DAY_MS, RecognizedSale
+from coopnode.protocol.treasury.sales import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
 from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.order_harness import START_MS, OrderHarness

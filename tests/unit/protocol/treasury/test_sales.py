@@ -13,6 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
@@ -28,7 +29,7 @@ THREAD_ID = bytes(16)
 
 
 def get_sales(harness: OrderHarness, fee_bp: int = 200, *, days: int = 0) -> list[RecognizedSale]:
-    return sales.derive_order_sales(THREAD_ID, harness.order, lambda at_ms: fee_bp, START_MS + days * sales.DAY_MS)
+    return sales.derive_order_sales(THREAD_ID, harness.order, lambda at_ms: fee_bp, START_MS + days * DAY_MS)
 
 
 def test_sale_counts_on_receipt_and_excludes_shipping_and_tax() -> None:
@@ -104,7 +105,7 @@ def test_group_buy_share_uses_fee_rate_at_time_of_quote() -> None:
     harness.place_order([FLOUR], PARCEL, request_fields={"group_buy": "lot"})
     harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
-    raised_ms = START_MS - 2 * sales.DAY_MS
+    raised_ms = START_MS - 2 * DAY_MS
     (sale,) = sales.derive_order_sales(THREAD_ID, harness.order, lambda at_ms: 500 if at_ms > raised_ms else 200, 0)
     assert sale.share_fee_minor == 119
 
@@ -229,9 +230,9 @@ def test_fee_accrues_without_the_sellers_help(side: OrderSide, event: dict[str, 
     harness.send(side, **event)
     assert get_sales(harness, days=days) == []
     (sale,) = get_sales(harness, days=days + 1)
-    assert (sale.fee_minor, sale.at_ms) == (120, START_MS + days * sales.DAY_MS + minutes * MINUTE_MS)
+    assert (sale.fee_minor, sale.at_ms) == (120, START_MS + days * DAY_MS + minutes * MINUTE_MS)
     harness.send(OrderSide.BUYER, "comment", text="Any news?")
-    late = replace(harness.messages[-1], sent_at_ms=START_MS + 99 * sales.DAY_MS)
+    late = replace(harness.messages[-1], sent_at_ms=START_MS + 99 * DAY_MS)
     order = reduce_order([*harness.messages[:-1], late])
     assert sales.derive_order_sales(THREAD_ID, order, lambda _: 200, 0) == [sale], "later messages do not move the sale"
 

@@ -14,7 +14,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import group_buys

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart import checkout
@@ -29,7 +30,7 @@ def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 def make_offer(shop: OrderEnvironment, items: list[OfferItem] = ITEMS, **terms: Any) -> SellerOffer:
     context, buyer = shop.net["anna"].context, make_party_id(shop.net["bert"].member_id)
-    terms = {"until_ms": context.env.now_ms() + offers.DAY_MS, "shipping_fee_minor": 700} | terms
+    terms = {"until_ms": context.env.now_ms() + DAY_MS, "shipping_fee_minor": 700} | terms
     return context.database.write(lambda tx: offers.create_offer(tx, context, items, buyer=buyer, **terms))
 
 

@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 
 from coopnode.goal_rooms import parsing as room_parsing
+from coopnode.protocol.durations import DAY_MS
 from coopnode.web.rendering import goal_room_filters
 
-DAY_MS = goal_room_filters.DAY_MS
+DAY_MS = DAY_MS
 
 
 def make_metric(baseline: str | None, target: str, *values: str) -> Any:

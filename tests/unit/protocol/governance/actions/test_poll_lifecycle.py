@@ -9,10 +9,11 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import ballot_timeliness, polls
 from coopnode.protocol.governance.actions import poll_lifecycle
-from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES
+from coopnode.protocol.governance.charter import DEFAULT_RULES
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.governance.statements import SignedStatement

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import polls, proxies, statements, visibility
 from coopnode.protocol.governance.actions import Action
-from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.revisions import WORDING_FIELDS
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress
