@@ -14,7 +14,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from coopnode.common.errors import TranslatableError, truncate_input
 from coopnode.common.i18n import Message
@@ -26,30 +26,9 @@ if TYPE_CHECKING:
     from coopnode.core.context import NodeContext
     from coopnode.core.post_commit import PostCommit
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
 """Limits on the items of one kind that are recorded for one member, and for any other origin."""
-
-
-class JobHost(Protocol):
-    """The part of the node runtime that most jobs use."""
-
-    url: str
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run `function` in a read snapshot."""
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run `function` in a write transaction."""
-
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run `action` in a write transaction, then its post-commit work."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,11 +10,11 @@ from __future__ import annotations
 import logging
 import os
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import Protocol
 
 from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import idle
 from coopnode.protocol.catalog.records import LISTING
@@ -33,18 +33,7 @@ _HASH_PREFIX = b"\xc4\x20"
 _HASHES = re.compile(_HASH_PREFIX + rb"(?=(.{32}))", re.S)
 
 
-class ImageGcHost(Protocol):
-    """What the image garbage collector needs from a running node."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The running node's `NodeContext`: its database, keys and co-op state."""
-
-    async def read(self, function: Callable[[Transaction], int]) -> int:
-        """Run `function` in a read-only database transaction."""
-
-
-async def run_image_gc(host: ImageGcHost) -> None:
+async def run_image_gc(host: NodeHost) -> None:
     """Delete unused images once a day, starting soon after startup. Never returns."""
     context, wait_s = host.context, INITIAL_DELAY_S
     image_store = ImageStore(context.data_dir.images)

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable
 
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
+from coopnode.core.host import NodeHost
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import idle, report_progress
-from coopnode.inventory.feeds.node_interface import FeedHost
 from coopnode.storage import Transaction
 
 with lazy_imports():
@@ -40,7 +40,7 @@ def catch_up(context: NodeContext) -> None:
         context.mark_announced(context.write(run_due_work, context))
 
 
-async def run_inventory_tasks(host: FeedHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
+async def run_inventory_tasks(host: NodeHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
     """Do the work whenever it is due, starting with what became due while the node was off. Runs forever."""
     while True:
         if wait_s := await host.read(lambda tx: get_wait_s(tx, host.context)):

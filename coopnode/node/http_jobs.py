@@ -10,7 +10,8 @@ import aiohttp
 
 from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
-from coopnode.core.jobs import JobHost, JobKind, JobResult
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.keystore import SecretDecryptionError
 from coopnode.integrations.deliveries import RETRY_DELAYS_S, SignedRequest, build_request
 from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, open_client
@@ -28,7 +29,7 @@ MAX_RESPONSE_BYTES = 64 * 1024
 PAUSE_CHECK_MS = 300_000
 
 
-async def _send_webhook(host: JobHost, job: JobRow) -> JobResult:
+async def _send_webhook(host: NodeHost, job: JobRow) -> JobResult:
     endpoint = await host.read(lambda tx: tx.webhooks.get_endpoint(job.destination))
     if endpoint is None or endpoint.is_paused:
         return JobResult(next_ms=host.context.env.now_ms() + PAUSE_CHECK_MS, is_skipped=True, is_outage=True)
@@ -47,14 +48,14 @@ def _pause_endpoint(tx: Transaction, name: str) -> None:
         tx.webhooks.save_endpoint(replace(endpoint, is_paused=1))
 
 
-async def _send_document(host: JobHost, job: JobRow) -> JobResult:
+async def _send_document(host: NodeHost, job: JobRow) -> JobResult:
     request = await host.read(notices.build_request, host.context, job)
     result, body = await _post(host, request, connections.OUTBOUND_POLICY, MAX_RESPONSE_BYTES)
     return result if result.cause else await asyncio.to_thread(notices.check_response, body)
 
 
 async def _post(
-    host: JobHost, request: SignedRequest, policy: AddressPolicy, max_body_bytes: int = 0
+    host: NodeHost, request: SignedRequest, policy: AddressPolicy, max_body_bytes: int = 0
 ) -> tuple[JobResult, bytes]:
     """Return the result, which has no text from the receiver, who could quote the order, and the start of the body."""
     body = b""

@@ -11,7 +11,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from coopnode.core.jobs import JobHost, JobKind, JobResult, describe_cause, log_failure
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, JobResult, describe_cause, log_failure
 from coopnode.core.supervision import idle
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
@@ -42,7 +43,7 @@ class _Worker:
 class JobRunner:
     """Starts workers for the due jobs. *get_kind* may import code, so it is called on a thread."""
 
-    def __init__(self, host: JobHost, get_kind: Callable[[str], JobKind]) -> None:
+    def __init__(self, host: NodeHost, get_kind: Callable[[str], JobKind]) -> None:
         self._host, self._get_kind = host, get_kind
         self._is_woken, self._claiming = asyncio.Event(), asyncio.Lock()
         self._workers: dict[asyncio.Task[None], _Worker] = {}

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Protocol
 
 from coopnode.accounts import audit
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobHost
+from coopnode.core.host import NodeHost
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.supervision import TaskWork, idle, repeat, report_progress
 from coopnode.governance import countersignatures
@@ -32,14 +31,7 @@ MAX_MEMBERS_PER_BATCH = 10
 MAX_STANDING_ORDERS_PER_RUN = 100
 
 
-class PeriodicTaskHost(JobHost, Protocol):
-    """The part of the node runtime that periodic tasks use."""
-
-    async def write_without_sync(self, function: Callable[[Transaction], int]) -> int:
-        """Write data that can be recomputed, without waiting for fsync."""
-
-
-def list_periodic_tasks(host: PeriodicTaskHost) -> list[tuple[str, TaskWork]]:
+def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     """Return the tasks with their names. They are supervised separately, so that none holds up another."""
     context = host.context
 
@@ -59,7 +51,7 @@ def list_periodic_tasks(host: PeriodicTaskHost) -> list[tuple[str, TaskWork]]:
     ]
 
 
-async def update_treasury_totals(host: PeriodicTaskHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
+async def update_treasury_totals(host: NodeHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
     """Keep the stored treasury totals current. Runs forever."""
     while True:
         outdated_count = await host.write_without_sync(
@@ -68,7 +60,7 @@ async def update_treasury_totals(host: PeriodicTaskHost, sleep: Callable[[float]
         await sleep(BUSY_INTERVAL_S if outdated_count else IDLE_INTERVAL_S)
 
 
-async def run_standing_orders(host: PeriodicTaskHost) -> None:
+async def run_standing_orders(host: NodeHost) -> None:
     """Send the standing orders' due notices and orders, each in a transaction of its own."""
     context = host.context
 

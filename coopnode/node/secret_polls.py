@@ -5,7 +5,8 @@ from __future__ import annotations
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus.trustees import list_waiting_polls, load_counted_ballots
 from coopnode.core.supervision import idle
-from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
+from coopnode.p2p.host import PeerHost
+from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
@@ -16,7 +17,7 @@ with lazy_imports():
 CHECK_INTERVAL_S, MAX_BACKOFF_S = 2.0, 300.0
 
 
-async def run_trustee_catch_up(host: ForwardingHost, forwarder: QueryForwarder) -> None:
+async def run_trustee_catch_up(host: PeerHost, forwarder: QueryForwarder) -> None:
     """Fetch the counted ballots of polls that this member must decrypt. Runs forever; raises StorageError.
 
     Ballots leave gossip with the count, so a trustee that was offline at that time gets them from another's archive.
@@ -32,7 +33,7 @@ async def run_trustee_catch_up(host: ForwardingHost, forwarder: QueryForwarder) 
         delay_s = CHECK_INTERVAL_S if is_complete else min(2 * delay_s, MAX_BACKOFF_S)
 
 
-async def fetch_export_records(host: ForwardingHost, forwarder: QueryForwarder, proposal: str) -> None:
+async def fetch_export_records(host: PeerHost, forwarder: QueryForwarder, proposal: str) -> None:
     """Fetch what the export of a poll lacks, as far as other members have it. Raises NodeError if it has no export."""
     poll = await host.read(operations.find_decrypted_poll, host.context, proposal)
     await _complete_ballots(host, forwarder, poll)
@@ -40,7 +41,7 @@ async def fetch_export_records(host: ForwardingHost, forwarder: QueryForwarder, 
     await fetch_trustee_messages(host, forwarder, poll.poll_id, message_ids)
 
 
-async def _complete_ballots(host: ForwardingHost, forwarder: QueryForwarder, poll: PollState) -> bool:
+async def _complete_ballots(host: PeerHost, forwarder: QueryForwarder, poll: PollState) -> bool:
     return await host.read(load_counted_ballots, poll) is not None or await fetch_ballots(
         host, forwarder, poll.poll_id, poll.require_secret().ballots_hash, is_last_count=True
     )

@@ -8,21 +8,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
 from coopnode.p2p.anti_entropy import VisitCallback
 from coopnode.p2p.connection import NoResponseError, PeerConnection
-from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.host import PeerHost
 from coopnode.protocol.p2p.messages import ItemsRequest, ItemsResponse
 from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import Transaction
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 
 CHECK_INTERVAL_S = 1.0
@@ -32,25 +28,7 @@ MAX_POLLS = 15
 INITIAL_BACKOFF_MS, MAX_BACKOFF_MS = 2_000, 300_000
 
 
-class ConfirmationHost(Protocol):
-    """Node services needed to confirm ballots."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    @property
-    def gossiper(self) -> GossipService:
-        """The service that owns the peer connections."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in a write transaction."""
-
-
-async def confirm_ballots(host: ConfirmationHost) -> None:
+async def confirm_ballots(host: PeerHost) -> None:
     """Ask the connected tellers until a quorum holds each pending ballot, for about three seconds at most.
 
     Raises StorageError, but never an error of the network.
@@ -73,7 +51,7 @@ async def confirm_ballots(host: ConfirmationHost) -> None:
             request.cancel()
 
 
-async def run_confirmations(host: ConfirmationHost, visit: VisitCallback) -> None:
+async def run_confirmations(host: PeerHost, visit: VisitCallback) -> None:
     """Confirm pending ballots in the background. Runs forever; raises StorageError.
 
     Attempts back off, and start over when the member votes or a teller that has not confirmed connects.

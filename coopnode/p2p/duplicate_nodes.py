@@ -9,41 +9,24 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from collections.abc import Iterable
 
-from coopnode.core.context import NodeContext
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p import duplicate_nodes
 from coopnode.protocol.p2p.messages import DuplicateNodeMessage, PingMessage, PongMessage
 from coopnode.storage import Transaction, instance_ids
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 PROBE_TIMEOUT_S = 5.0
 """How long the older connection of a member has to answer a ping."""
 
 
-class DuplicateNodeHost(Protocol):
-    """Node services that duplicate detection needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def halt_publishing(self, reason: str, instance: bytes) -> None:
-        """Stop publishing because another running node, identified by *instance*, uses this member's keys."""
-
-
 class DuplicateNodeDetector:
     """Keeps one connection per member, and handles reports that another running node uses our keys."""
 
-    def __init__(self, host: DuplicateNodeHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host = host
         self._pongs: dict[int, asyncio.Event] = {}
 

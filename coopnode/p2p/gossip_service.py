@@ -11,20 +11,18 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
+from typing import Any
 
-from coopnode.core.context import NodeContext
-from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
+from coopnode.core.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.admission import close_unless_admitted, require_latest_key
 from coopnode.p2p.broadcast import GossipBroadcaster
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
-from coopnode.p2p.peer_bans import PeerBanList
-from coopnode.p2p.quota_throttle import QuotaThrottle
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.reachability.dial_back import DialBackService
 from coopnode.p2p.rejection_counts import RejectionLog
 from coopnode.p2p.request_handlers import build_status, handle_blocks_request, handle_request, indicates_rollback
@@ -32,7 +30,6 @@ from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
 from coopnode.p2p.sync.catchup import catch_up_with_peer
 from coopnode.p2p.sync.retention import find_lagging_heads
-from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -63,10 +60,8 @@ from coopnode.protocol.p2p.session import (
     SessionOpened,
     SessionRole,
 )
-from coopnode.storage import StorageUnavailableError, Transaction
+from coopnode.storage import StorageUnavailableError
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 
 VISIT_IDLE_TIMEOUT_S = 1.0
@@ -74,50 +69,10 @@ VISIT_IDLE_TIMEOUT_S = 1.0
 IncomingItem = tuple[ItemKind, bytes]
 
 
-class GossipHost(Protocol):
-    """Node services that the gossip service needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    @property
-    def sync_scheduler(self) -> SyncScheduler:
-        """The scheduler that fetches catalog records."""
-
-    @property
-    def throttle(self) -> QuotaThrottle:
-        """The per-member quota throttle."""
-
-    @property
-    def peer_bans(self) -> PeerBanList:
-        """The peers banned for sending forged items."""
-
-    async def ingest_items(
-        self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
-    ) -> list[IngestResult]:
-        """Validate and durably store gossip items, batched with concurrent arrivals, and relay the new ones."""
-
-    async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        """Import finalized blocks. Raises ProtocolError for an invalid block."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in a write transaction."""
-
-    async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer has told us which version of our own catalog it has."""
-
-    async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
-        """Stop publishing because another running node uses this member's keys."""
-
-
 class GossipService:
     """Manages all peer connections of one node."""
 
-    def __init__(self, host: GossipHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host, self._context = host, host.context
         self.request_limiter: PeerRequestLimiter[PeerConnection] = PeerRequestLimiter(host.context.env)
         self.broadcaster = GossipBroadcaster(self._context.env)

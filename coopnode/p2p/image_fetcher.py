@@ -23,8 +23,9 @@ from coopnode.p2p.address_policy import (
     open_client,
     resolve_host,
 )
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.peer_client import read_limited_body
-from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
+from coopnode.p2p.query_forwarding import QueryForwarder
 
 log = logging.getLogger(__name__)
 
@@ -42,7 +43,7 @@ PUBLIC_ONLY_POLICY = AddressPolicy(frozenset({AddressKind.PUBLIC}))
 class ImageFetcher:
     """Downloads images from websites and from other members' nodes."""
 
-    def __init__(self, host: ForwardingHost, forwarder: QueryForwarder, lookup: HostLookup = resolve_host) -> None:
+    def __init__(self, host: PeerHost, forwarder: QueryForwarder, lookup: HostLookup = resolve_host) -> None:
         self._host = host
         self._forwarder = forwarder
         self._lookup = lookup

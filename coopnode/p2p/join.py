@@ -12,7 +12,7 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
+from typing import TypeVar
 from urllib.parse import unquote
 
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -23,6 +23,7 @@ from coopnode.core.supervision import contain_errors, idle
 from coopnode.p2p.address_policy import (
     open_client,
 )
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.peer_client import (
     BLOCKS_PATH,
     AnyListener,
@@ -59,20 +60,6 @@ _BLOCKS_RESPONSE_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("blocks", validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, 1_000)),
     ("identities", validation.array(validation.blob(65, MAX_STATEMENT_BYTES + 64), 0, 1_000)),
 )
-
-
-class JoinHost(Protocol):
-    """Node services that joining needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        """Import finalized blocks. Raises ProtocolError for an invalid block."""
-
-    async def start_coop_services(self) -> None:
-        """Start the services that require a co-op."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -386,7 +373,7 @@ async def _fetch_blocks(
             return
 
 
-async def poll_for_admission(host: JoinHost, client: PeerClient) -> None:
+async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
     """Until this node is admitted, poll the inviting nodes for new blocks and resubmit its membership application.
 
     If it is instead waiting for the co-op to approve a replacement key, it only fetches blocks. Never returns.

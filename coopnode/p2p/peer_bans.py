@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.p2p.connection import NoResponseError, PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement
@@ -29,30 +29,11 @@ from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
 from coopnode.protocol.p2p.misbehavior import PeerVerdict
 from coopnode.storage import Transaction
 
-P = ParamSpec("P")
-T = TypeVar("T")
 IncomingItem = tuple[ItemKind, bytes]
 log = logging.getLogger(__name__)
 INITIAL_BAN_MS = 3_600_000
 MAX_BAN_MS = 24 * INITIAL_BAN_MS
 MAX_BANNED_PEERS = 1_000
-
-
-class PeerBanHost(Protocol):
-    """Node services that the ban list needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def ingest_items(self, items: Sequence[IncomingItem], source: PeerConnection | None) -> list[IngestResult]:
-        """Validate and store gossip items."""
-
-    async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        """Import finalized blocks and signed key changes."""
 
 
 @dataclass(slots=True)
@@ -68,7 +49,7 @@ class PeerBan:
 class PeerBanList:
     """Tracks the peers that have sent forged gossip."""
 
-    def __init__(self, host: PeerBanHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host = host
         self._bans: dict[bytes, PeerBan] = {}
         self._investigating: set[PeerConnection] = set()

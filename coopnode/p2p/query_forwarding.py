@@ -12,17 +12,17 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from typing import TypeVar
 
 import msgspec
 
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import load_peer_addresses
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH, PeerClient, PeerRequestError, TunnelResponse
 from coopnode.protocol.catalog import head as catalog_head
@@ -40,7 +40,6 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 
-P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)
 
@@ -57,23 +56,6 @@ FAILURE_PENALTY_MS = 60_000
 MAX_LISTINGS_PER_REQUEST = MAX_PROVED_ROWS // 2
 ListingKey = tuple[bytes, str]
 """(member ID, SKU)"""
-
-
-class ForwardingHost(Protocol):
-    """Node services that query forwarding needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    def get_connections(self) -> Mapping[bytes, PeerConnection]:
-        """Return the open connections by member ID."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in a write transaction."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +84,7 @@ class VerifiedListing:
 class QueryForwarder:
     """Forwards queries to other nodes."""
 
-    def __init__(self, host: ForwardingHost, client: PeerClient) -> None:
+    def __init__(self, host: PeerHost, client: PeerClient) -> None:
         self.host = host
         self._client = client
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)

@@ -16,13 +16,12 @@ import logging
 from collections import Counter, OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Protocol
 
-from coopnode.core.context import NodeContext
-from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
+from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import idle
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.quota import (
@@ -52,25 +51,6 @@ IDLE_EXPIRY_MS = 10 * MINUTE_MS
 """The state of an author idle for this long is dropped, since their token buckets are full again."""
 _HEADS_PER_STEP = 125
 """Heads decoded before other tasks get a turn."""
-
-
-class ThrottleHost(Protocol):
-    """Node services that the throttle needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def ingest_items(
-        self, items: Sequence[tuple[ItemKind, bytes]], source: PeerConnection | None, *, pushed: bool
-    ) -> list[IngestResult]:
-        """Validate and store gossip items."""
-
-    def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
-        """Broadcast gossip items and schedule a sync for new catalog versions."""
-
-    def skip_item(self, item_id: bytes) -> None:
-        """Mark a gossip item as received without relaying it, so that it is not requested from peers again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +111,7 @@ class AuthorThrottleState:
 class QuotaThrottle:
     """Rate-limits the gossip that this node processes, per authoring member and per peer connection."""
 
-    def __init__(self, host: ThrottleHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host = host
         self._authors: dict[bytes, AuthorThrottleState] = {}
         self._connection_buckets: dict[PeerConnection, TokenBucket] = {}

@@ -23,7 +23,8 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobHost, JobKind, in_transaction, set_aside
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -40,7 +41,7 @@ from coopnode.storage.tables.standing_orders import StandingOrderRow
 _ACCESS_TOKEN_CHARS = 28
 
 
-async def process_standing_order(host: JobHost, standing_id: bytes) -> None:
+async def process_standing_order(host: NodeHost, standing_id: bytes) -> None:
     """Advance a standing order, pause it if it cannot be ordered, or else set it aside. Raises StorageError."""
     context = host.context
     try:

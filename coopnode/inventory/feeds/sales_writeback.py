@@ -15,13 +15,13 @@ from decimal import Decimal
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds import connectors, credentials, models
 from coopnode.inventory.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS
-from coopnode.inventory.feeds.node_interface import FeedHost
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
@@ -38,7 +38,7 @@ GIVE_UP_AFTER_MS = 30 * 24 * 60 * 60_000
 class SalesWriteback:
     """Sends queued sales to the external systems that manage the stock, so that they reduce it."""
 
-    def __init__(self, host: FeedHost, client: FeedHttpClient) -> None:
+    def __init__(self, host: NodeHost, client: FeedHttpClient) -> None:
         self._host = host
         self._client = client
         self._updated = asyncio.Condition()

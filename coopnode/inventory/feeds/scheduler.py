@@ -19,6 +19,7 @@ from msgspec import structs
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.core.host import NodeHost
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.inventory.feeds import credentials, file_source, models
 from coopnode.inventory.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
@@ -31,7 +32,6 @@ from coopnode.inventory.feeds.download import (
 )
 from coopnode.inventory.feeds.http_client import FeedHttpClient
 from coopnode.inventory.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
-from coopnode.inventory.feeds.node_interface import FeedHost
 from coopnode.inventory.feeds.operations import build_sale_view, get_last_run, require_feed
 from coopnode.inventory.feeds.rpc_schemas import FeedSaleView, ReportFeedSale
 from coopnode.inventory.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
@@ -59,7 +59,7 @@ SALE_REPORT_TIMEOUT_S = 20.0
 class FeedScheduler:
     """Schedules and runs the feeds of a running node."""
 
-    def __init__(self, host: FeedHost, client: FeedHttpClient | None = None) -> None:
+    def __init__(self, host: NodeHost, client: FeedHttpClient | None = None) -> None:
         self._host = host
         # Downloads count toward the disk quota.
         max_bytes = host.context.config.max_disk_mb * 1_000_000

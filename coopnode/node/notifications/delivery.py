@@ -6,7 +6,8 @@ from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobHost, JobKind, JobResult
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, JobResult
 from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import (
     ALERT_JOB,
@@ -68,7 +69,7 @@ def apply_quotas(tx: Transaction, context: NodeContext, job: JobRow, email: Outg
     return JobResult(Message("The limit on email to unconfirmed addresses has been reached."))
 
 
-async def _send_email(host: JobHost, job: JobRow) -> JobResult | None:
+async def _send_email(host: NodeHost, job: JobRow) -> JobResult | None:
     email = await host.read(prepare_email, host.context, job, _get_site_url(host))
     if isinstance(email, JobResult):
         return email
@@ -81,12 +82,12 @@ async def _send_email(host: JobHost, job: JobRow) -> JobResult | None:
     return None
 
 
-async def _send_webhook(host: JobHost, job: JobRow) -> None:
+async def _send_webhook(host: NodeHost, job: JobRow) -> None:
     if notification := await host.read(build_notification, host.context, job, _get_site_url(host)):
         await host.write(publish_webhook, host.context, notification)
 
 
-def _get_site_url(host: JobHost) -> str:
+def _get_site_url(host: NodeHost) -> str:
     return host.context.config.public_url.rstrip("/") or host.url
 
 

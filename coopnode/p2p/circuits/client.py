@@ -11,10 +11,8 @@ import hashlib
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Protocol
 from weakref import WeakSet
 
-from coopnode.core.context import NodeContext
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.p2p.address_policy import (
     AddressKind,
@@ -28,11 +26,9 @@ from coopnode.p2p.circuits.addresses import list_endpoints
 from coopnode.p2p.circuits.server import MAX_CIRCUITS_PER_RESERVATION
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import DialBackoff, PeerDialer
-from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.peer_client import PeerClient
-from coopnode.p2p.reachability.service import ReachabilityService
-from coopnode.p2p.secure_socket import ChannelListener, ConnectionOrigin, connect_websocket
+from coopnode.p2p.secure_socket import ConnectionOrigin, connect_websocket
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import CIRCUIT_TOKEN_TTL_MS
@@ -60,16 +56,6 @@ STABLE_RESERVATION_MS = 60_000
 """A reservation must have lasted this long to clear the relay's back-off."""
 ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST = 1, 8
 """Each change of relays costs a contact statement, and a relay must not be able to use up this node's quota."""
-
-
-class RelayClientHost(Protocol):
-    """Node services that the relay client needs."""
-
-    context: NodeContext
-    gossiper: GossipService
-    channel_listener: ChannelListener
-    peer_client: PeerClient
-    reachability: ReachabilityService
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +94,7 @@ class RelayLink:
 class CircuitRelayClient:
     """Reserves circuit relays while the node is not reachable, and picks up the callers that they announce."""
 
-    def __init__(self, host: RelayClientHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host, self._context = host, host.context
         self._links: dict[bytes, RelayLink] = {}
         self._backoffs: dict[bytes, DialBackoff] = {}

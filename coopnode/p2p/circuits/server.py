@@ -18,17 +18,13 @@ from collections import Counter
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
-from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
 from coopnode.p2p.circuits.call_limiter import CallLimiter
 from coopnode.p2p.circuits.splice import splice_sockets
 from coopnode.p2p.circuits.traffic import DailyTraffic, load_traffic, save_traffic
 from coopnode.p2p.connection import PeerConnection
-from coopnode.p2p.gossip_service import GossipService
-from coopnode.p2p.peer_bans import PeerBanList
-from coopnode.p2p.reachability.service import ReachabilityService
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.secure_socket import WebSocket, receive_frame
 from coopnode.protocol.limits import CIRCUIT_TOKEN_BYTES, CIRCUIT_TOKEN_TTL_MS, HANDSHAKE_TIMEOUT_MS, MIB
 from coopnode.protocol.p2p.circuits import (
@@ -38,10 +34,8 @@ from coopnode.protocol.p2p.circuits import (
     ReservationStatus,
     ReserveMessage,
 )
-from coopnode.storage import StorageError, Transaction
+from coopnode.storage import StorageError
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 
 CHECK_INTERVAL_S = 1.0
@@ -58,18 +52,6 @@ DAILY_SHARE_PER_CLIENT = 1 / 50
 """The same for one caller. It is smaller, so that a caller is cut off before the member that it calls."""
 FRAME_OVERHEAD_BYTES = 64
 """Approximate size of a frame's WebSocket, TCP and IP headers, so that tiny frames count too."""
-
-
-class RelayServerHost(Protocol):
-    """Node services that the relay needs."""
-
-    context: NodeContext
-    gossiper: GossipService
-    peer_bans: PeerBanList
-    reachability: ReachabilityService
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in a write transaction."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,7 +96,7 @@ class Reservation:
 class CircuitRelayServer:
     """Relays connections to the members that hold a reservation here."""
 
-    def __init__(self, host: RelayServerHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host, self._context = host, host.context
         self._reservations: dict[bytes, Reservation] = {}
         self._silent: list[Circuit] = []

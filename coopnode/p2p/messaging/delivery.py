@@ -8,16 +8,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import contain_errors, idle, waiting
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
@@ -33,8 +33,6 @@ from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.peers import PeerAddressRow
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 POLL_INTERVAL_S = 1.0
 MAX_CONCURRENT_DELIVERIES = 8
@@ -50,28 +48,10 @@ STATUS_FAILED = "failed"
 """Result for an incoming message that hit an internal error; it does not mean that the message is invalid."""
 
 
-class DeliveryHost(Protocol):
-    """Node services that message delivery needs."""
-
-    context: NodeContext
-
-    def get_connections(self) -> Mapping[bytes, Any]:
-        """Return the open connections by member ID."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run *action* in a write transaction, then run its follow-up work, such as broadcasting."""
-
-    async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
-        """Write without waiting for fsync; a power failure may undo it."""
-
-
 class MessageDeliveryService:
     """Delivers and fetches the direct messages of a running node."""
 
-    def __init__(self, host: DeliveryHost, client: PeerClient) -> None:
+    def __init__(self, host: PeerHost, client: PeerClient) -> None:
         self._host = host
         self._client = client
         self._wake = asyncio.Event()

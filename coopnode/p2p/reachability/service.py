@@ -14,7 +14,6 @@ import socket
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
 from urllib.parse import urlsplit
 
 from coopnode.common.i18n import Message
@@ -30,41 +29,20 @@ from coopnode.p2p.address_policy import (
     parse_ip,
 )
 from coopnode.p2p.connection import PeerConnection
-from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.reachability.gateway import get_source_address
 from coopnode.p2p.reachability.pcp import NONCE_BYTES
 from coopnode.p2p.reachability.port_mapper import POLL_INTERVAL_S, PortMapper
 from coopnode.p2p.reachability.status import ReachabilityStatus
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
-from coopnode.storage import StorageUnavailableError, Transaction
+from coopnode.storage import StorageUnavailableError
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 TICK_INTERVAL_S = 1.0
 FIRST_RETRY_MS = 5_000
 RECHECK_INTERVAL_MS = 300_000
 """The time between checks of a working URL, and the longest back-off for one that does not work."""
-
-
-class ReachabilityHost(Protocol):
-    """Node services that the reachability service needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    @property
-    def url(self) -> str:
-        """The URL of the node's HTTP server."""
-
-    @property
-    def gossiper(self) -> GossipService:
-        """The connections to other members."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
 
 
 @dataclass(slots=True)
@@ -105,7 +83,7 @@ class UrlCheck:
 class ReachabilityService:
     """Finds and checks this node's URLs. *announce* publishes them in the contact statement."""
 
-    def __init__(self, host: ReachabilityHost, announce: Callable[[Sequence[str]], Awaitable[None]]) -> None:
+    def __init__(self, host: PeerHost, announce: Callable[[Sequence[str]], Awaitable[None]]) -> None:
         self._host, self._context = host, host.context
         self._announce = announce
         self._announced_urls: list[str] = []

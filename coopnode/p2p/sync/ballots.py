@@ -12,8 +12,9 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from coopnode.core.consensus.trustees import verify_counted_ballots
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.peer_client import BALLOTS_PATH
-from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
+from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import check_value_count, unpack
 from coopnode.protocol.errors import ProtocolError
@@ -30,7 +31,7 @@ MAX_PAGES = 256
 
 
 async def fetch_ballots(
-    host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes, *, is_last_count: bool = False
+    host: PeerHost, forwarder: QueryForwarder, poll_id: bytes, root: bytes, *, is_last_count: bool = False
 ) -> bool:
     """Fetch and store a poll's ballots if their combined hash equals *root*; return whether any node had them.
 
@@ -46,7 +47,7 @@ async def fetch_ballots(
 
 
 async def fetch_trustee_messages(
-    host: ForwardingHost, forwarder: QueryForwarder, poll_id: bytes, message_ids: set[bytes]
+    host: PeerHost, forwarder: QueryForwarder, poll_id: bytes, message_ids: set[bytes]
 ) -> None:
     """Fetch and store those of a secret poll's trustee messages that are not archived. Blocks name the IDs."""
     archived = await host.read(lambda tx: tx.poll_archive.list_statements(poll_id, TRUSTEE))

@@ -7,31 +7,19 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
+from coopnode.core.host import NodeHost
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
 from coopnode.protocol.p2p.catchup import CatchUpExchange, ReceivedItems, should_reconcile
 from coopnode.protocol.p2p.messages import RESPONSE_TYPES, PushMessage, ReconcileResponse
 from coopnode.storage import Transaction
 
-P = ParamSpec("P")
-T = TypeVar("T")
 ReceiveCallback = Callable[[ReceivedItems], Awaitable[None]]
 
 
-class CatchUpHost(Protocol):
-    """Database access needed for catch-up."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in a write transaction."""
-
-
 async def catch_up_with_peer(
-    host: CatchUpHost, connection: PeerConnection, salt: bytes, on_received: ReceiveCallback
+    host: NodeHost, connection: PeerConnection, salt: bytes, on_received: ReceiveCallback
 ) -> None:
     """Fetch all gossip items that we lack from the peer, and send it any that it is found to lack.
 

@@ -11,10 +11,11 @@ from dataclasses import dataclass, field
 from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.sync import progress
 from coopnode.p2p.sync.progress import StreamSyncProgress, SyncProgressTotals
 from coopnode.p2p.sync.retention import find_lagging_heads
-from coopnode.p2p.sync.scheduler import SyncHost, SyncScheduler
+from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog.head import SignedHead
 
 
@@ -50,7 +51,7 @@ class SyncStatus:
 class OnDemandSync:
     """One round of catch-up with all peers. Create a new instance for each round."""
 
-    host: SyncHost
+    host: PeerHost
     gossip: GossipService
     scheduler: SyncScheduler
     _tasks: dict[PeerConnection, asyncio.Task[bool]] = field(default_factory=dict)

@@ -14,13 +14,13 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from typing import TypeVar
 
 from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind, set_aside
 from coopnode.p2p.connection import NoResponseError, PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.sync import deltas, partial_deltas
 from coopnode.p2p.sync import trie_sync as sync_trie_sync
 from coopnode.p2p.sync.deltas import DeltaSegments, DeltasTooLargeError
@@ -38,8 +38,6 @@ from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.catalogs import StreamState
 
-P = ParamSpec("P")
-T = TypeVar("T")
 ResponseT = TypeVar("ResponseT", bound=PeerResponse)
 log = logging.getLogger(__name__)
 MAX_CONCURRENT_STREAMS = 4
@@ -54,23 +52,6 @@ LOG_THRESHOLD_RECORDS = 1_000
 """Syncs of catalogs with at least this many records are logged."""
 SYNC_JOB = JobKind("sync", Message("Download a catalog (tried again automatically)"))
 JOB_KINDS = (SYNC_JOB,)
-
-
-class SyncHost(sync_trie_sync.TrieSyncHost, Protocol):
-    """Node services that the sync scheduler needs."""
-
-    @property
-    def context(self) -> NodeContext:
-        """The node context."""
-
-    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* on a reader thread."""
-
-    def can_fetch(self, head: SignedHead) -> bool:
-        """Return whether the publishing quota of a catalog's author allows fetching this version now."""
-
-    def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
-        """Return the open connections in the order in which to request a catalog from them."""
 
 
 @dataclass(slots=True)
@@ -96,7 +77,7 @@ class DeltaSyncOutcome(Enum):
 class SyncScheduler:
     """Runs all catalog syncs of one node."""
 
-    def __init__(self, host: SyncHost) -> None:
+    def __init__(self, host: PeerHost) -> None:
         self._host = host
         self._jobs: dict[StreamId, StreamSyncJob] = {}
         self._tasks: dict[StreamId, asyncio.Task[None]] = {}

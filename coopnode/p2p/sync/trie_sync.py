@@ -12,11 +12,11 @@ import logging
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from coopnode.common.environment import Environment
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.p2p.connection import NoResponseError, PeerBusyError, PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.sync.progress import StreamSyncProgress, TransferRate
 from coopnode.p2p.sync.retention import get_wanted_collections
 from coopnode.protocol.catalog.chunks import RecordChunk
@@ -30,8 +30,6 @@ from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 
-P = ParamSpec("P")
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 MAX_PARALLEL_PEERS = 4
 MAX_BUSY_RESPONSES = 4
@@ -41,29 +39,6 @@ MAX_BUSY_WAIT_MS = 1_000
 TIME_SLICE_MS = 30_000
 """A slow sync gives way to queued ones after this long, so that a trickling peer cannot block other catalogs."""
 POLL_INTERVAL_S = 5.0
-
-
-class TrieSyncHost(Protocol):
-    """Node services that trie sync needs."""
-
-    @property
-    def scope(self) -> ReplicaScope:
-        """Which parts of other members' catalogs this node replicates."""
-
-    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run *function* in a write transaction."""
-
-    async def on_stream_synced(self, result: StreamSyncResult) -> None:
-        """Update read models, such as the search index, after a synced catalog was committed."""
-
-    def start_preindexing(self, stream: StreamId) -> None:
-        """Prepare to add listings to the search index while a catalog is downloaded for the first time."""
-
-    async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Run *function* in a write transaction to store downloaded records. Its listings may be indexed early."""
-
-    async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
-        """Validate and store a signed catalog version that a peer sent during sync; return it if it is valid."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +62,7 @@ class StagedListingChunk:
 class TrieSyncDriver:
     """Runs the download of one catalog by Merkle trie comparison, and tracks its statistics."""
 
-    host: TrieSyncHost
+    host: PeerHost
     env: Environment
     walk: TrieSync
     has_waiters: Callable[[], bool]
@@ -272,7 +247,7 @@ class TrieSyncDriver:
 
 
 async def start_trie_sync(
-    host: TrieSyncHost, env: Environment, head: SignedHead, has_waiters: Callable[[], bool]
+    host: PeerHost, env: Environment, head: SignedHead, has_waiters: Callable[[], bool]
 ) -> TrieSyncDriver:
     """Prepare to sync our copy of a catalog to version *head* by comparing Merkle tries."""
     walk, is_initial = await host.write(_create_walk, head, host.scope)
@@ -281,7 +256,7 @@ async def start_trie_sync(
     return TrieSyncDriver(host, env, walk, has_waiters)
 
 
-async def commit_trie_sync(host: TrieSyncHost, trie_sync: TrieSyncDriver) -> bool:
+async def commit_trie_sync(host: PeerHost, trie_sync: TrieSyncDriver) -> bool:
     """Make the downloaded records our copy of the catalog; return whether they matched the signed root hash."""
     try:
         await host.on_stream_synced(await host.write(_commit_walk, trie_sync.walk))

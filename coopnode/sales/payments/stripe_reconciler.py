@@ -21,7 +21,8 @@ from typing import TYPE_CHECKING, Any
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobHost, JobKind, JobResult
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -58,7 +59,7 @@ _MAX_ERROR_CHARS = 300
 class StripeReconciler:
     """Checks orders with Stripe."""
 
-    def __init__(self, host: JobHost) -> None:
+    def __init__(self, host: NodeHost) -> None:
         self._host = host
 
     async def run_job(self, job: JobRow) -> JobResult:

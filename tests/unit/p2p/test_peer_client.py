@@ -17,6 +17,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.p2p import join, peer_client
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.p2p.secure_socket import SecureSocket, dial_channel
 from coopnode.protocol.p2p.channel import ChannelService
@@ -156,7 +157,7 @@ async def test_unexpected_error_does_not_end_the_wait_for_admission(
         invited = await node.perform(rpc(CreateInvitation), endpoints=[node.url])
         await join.fetch_chain(newcomer, invited["invitation"])
         monkeypatch.setattr(join, "_fetch_blocks", fail)
-        host = cast(join.JoinHost, SimpleNamespace(context=newcomer, import_blocks=fail))
+        host = cast(PeerHost, SimpleNamespace(context=newcomer, import_blocks=fail))
         task = asyncio.create_task(join.poll_for_admission(host, client))
         await wait_until(lambda: task.done() or len(attempts) > 1, "for a second attempt")
         assert task.cancel()

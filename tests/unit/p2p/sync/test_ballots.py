@@ -12,7 +12,8 @@ from yarl import URL
 from coopnode.core.consensus.trustees import TrusteeService, load_counted_ballots
 from coopnode.governance import audit
 from coopnode.node import secret_polls
-from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
+from coopnode.p2p.host import PeerHost
+from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import statements
@@ -72,10 +73,7 @@ def test_new_member_recounts_with_fetched_ballots(net: InMemoryCoop, spoil: Any,
     report = emil.context.database.read(audit.audit_chain, emil.context)
     ((_, poll_id, root),) = report.unverified
     fetcher: Any = FakeBallotFetcher(emil, net["anna"], spoil)
-    assert (
-        asyncio.run(fetch_ballots(cast(ForwardingHost, fetcher), cast(QueryForwarder, fetcher), poll_id, root))
-        is is_kept
-    )
+    assert asyncio.run(fetch_ballots(cast(PeerHost, fetcher), cast(QueryForwarder, fetcher), poll_id, root)) is is_kept
     report = emil.context.database.read(audit.audit_chain, emil.context)
     assert (report.recounted, len(report.unverified), report.faults) == ((1, 0, []) if is_kept else (0, 1, []))
 

@@ -1,0 +1,88 @@
+"""What the networking components need from each other and from the running node (`node.runtime`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Protocol
+
+from coopnode.core.host import NodeHost
+
+if TYPE_CHECKING:
+    from coopnode.common.replica_config import ReplicaScope
+    from coopnode.core.ingest.pipeline import IngestResult
+    from coopnode.core.post_commit import PostCommit
+    from coopnode.p2p.connection import PeerConnection
+    from coopnode.p2p.gossip_service import GossipService, IncomingItem
+    from coopnode.p2p.peer_bans import PeerBanList
+    from coopnode.p2p.peer_client import PeerClient
+    from coopnode.p2p.quota_throttle import QuotaThrottle
+    from coopnode.p2p.reachability.service import ReachabilityService
+    from coopnode.p2p.secure_socket import ChannelListener
+    from coopnode.p2p.sync.scheduler import SyncScheduler
+    from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
+    from coopnode.protocol.catalog.head import SignedHead, StreamId
+    from coopnode.storage import Transaction
+
+
+class PeerHost(NodeHost, Protocol):
+    """A running node as a peer of other members' nodes."""
+
+    channel_listener: ChannelListener
+    gossiper: GossipService
+    peer_bans: PeerBanList
+    peer_client: PeerClient
+    reachability: ReachabilityService
+    sync_scheduler: SyncScheduler
+    throttle: QuotaThrottle
+
+    def get_connections(self) -> Mapping[bytes, PeerConnection]:
+        """Return the open connections by member ID."""
+
+    async def start_coop_services(self) -> None:
+        """Start the services that require a co-op."""
+
+    # Gossip
+
+    async def ingest_items(
+        self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
+    ) -> list[IngestResult]:
+        """Validate and durably store gossip items, batched with concurrent arrivals, and relay the new ones."""
+
+    def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
+        """Broadcast gossip items and schedule a sync for new catalog versions."""
+
+    def skip_item(self, item_id: bytes) -> None:
+        """Mark a gossip item as received without relaying it, so that it is not requested from peers again."""
+
+    async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
+        """Import finalized blocks. Raises ProtocolError for an invalid block."""
+
+    async def record_peer_synced(self, member_id: bytes) -> None:
+        """Record that a peer has told us which version of our own catalog it has."""
+
+    async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
+        """Stop publishing because another running node uses this member's keys."""
+
+    # Catalog sync
+
+    @property
+    def scope(self) -> ReplicaScope:
+        """Which parts of other members' catalogs this node replicates."""
+
+    async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
+        """Validate and store a signed catalog version that a peer sent during sync; return it if it is valid."""
+
+    def can_fetch(self, head: SignedHead) -> bool:
+        """Return whether the publishing quota of a catalog's author allows fetching this version now."""
+
+    def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
+        """Return the open connections in the order in which to request a catalog from them."""
+
+    def start_preindexing(self, stream: StreamId) -> None:
+        """Prepare to add listings to the search index while a catalog is downloaded for the first time."""
+
+    async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
+        """Run *function* in a write transaction to store downloaded records. Its listings may be indexed early."""
+
+    async def on_stream_synced(self, result: StreamSyncResult) -> None:
+        """Update read models, such as the search index, after a synced catalog was committed."""
