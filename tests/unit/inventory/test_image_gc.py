@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import os
 from pathlib import Path
+from typing import cast
 
 import pytest
 
+from coopnode.core.host import NodeHost
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory import image_gc
 from coopnode.inventory.image_gc import collect_unused_images
@@ -122,7 +124,7 @@ async def test_collection_is_skipped_until_node_is_ready(
 
     monkeypatch.setattr(asyncio, "sleep", fake_sleep)
     with pytest.raises(CollectionStartedError):
-        await image_gc.run_image_gc(FakeCollectorHost())
+        await image_gc.run_image_gc(cast(NodeHost, FakeCollectorHost()))
     monkeypatch.setattr(FakeCollectorHost.context.publisher, "phase", PublisherPhase.WAITING)
     with pytest.raises(TimeoutError):
-        await image_gc.run_image_gc(FakeCollectorHost())
+        await image_gc.run_image_gc(cast(NodeHost, FakeCollectorHost()))

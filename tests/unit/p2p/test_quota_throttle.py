@@ -20,6 +20,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.node.rpc_schemas import GetStatus, PeerRestrictions
 from coopnode.p2p import quota_throttle
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.quota_throttle import IDLE_EXPIRY_MS, MAX_DELAYED_STATEMENTS, MIN_COOLDOWN_MS, QuotaThrottle
 from coopnode.protocol.catalog.head import SignedHead, StreamVersion
 from coopnode.protocol.durations import MINUTE_MS
@@ -75,7 +76,7 @@ class ThrottleHarness:
     validated: int = 0
 
     def __post_init__(self) -> None:
-        self.throttle = QuotaThrottle(self)
+        self.throttle = QuotaThrottle(cast(PeerHost, self))
 
     @property
     def context(self) -> NodeContext:

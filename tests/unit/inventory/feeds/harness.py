@@ -13,6 +13,7 @@ from typing import Any, TypeVar, cast
 from aiohttp import web
 
 from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.feeds.connector_protocol import ConnectorSteps, FeedRequest, FeedResponse, ProductBatch
 from coopnode.inventory.feeds.http_client import FeedHttpClient
@@ -50,7 +51,7 @@ class FeedHarness:
 
     def __post_init__(self) -> None:
         self.client = FeedHttpClient(self._sleep)
-        self.scheduler = self.feeds = FeedScheduler(self, self.client)
+        self.scheduler = self.feeds = FeedScheduler(cast(NodeHost, self), self.client)
 
     async def _sleep(self, seconds: float) -> None:
         self.waited_s.append(seconds)

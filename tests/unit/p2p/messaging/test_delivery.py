@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.p2p.messaging.http_transport import RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import PeerClient, TunnelResponse
@@ -62,7 +63,7 @@ async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment
     body = {"event": "request_quote", "items": [["flour", 1]]}
     message = builders.make_message(bert, anna, None, body)
     client = RepeatingRelayClient(anna.context, [builders.make_envelope(message, bert, anna)])
-    delivery = MessageDeliveryService(FakeHost(anna.context), client)
+    delivery = MessageDeliveryService(cast(PeerHost, FakeHost(anna.context)), client)
     assert not await delivery._fetch_from_relay(bert.member_id, (), 0)
     assert client.calls == 2
     assert market.list_orders("anna")["total"] == 1
