@@ -34,7 +34,7 @@ TOPICS = {
         "status": CommandEntry("status:status", "Show the status of this node."),
         "profile": CommandEntry("init:profile", "Manage your public profile."),
         "demo": CommandEntry("demo:demo", "Run a demo co-op of five shops on this machine."),
-        "help": CommandEntry("help:show_help", "List all commands, or show the help for COMMAND."),
+        "help": CommandEntry("help:show_help", "List commands, or show the help for COMMAND."),
     },
     "Selling": {
         "stock": CommandEntry("inventory:inventory", "Manage your products and stock levels."),
@@ -113,6 +113,12 @@ TOPICS = {
     },
 }
 ENTRIES = {name: entry for entries in TOPICS.values() for name, entry in entries.items()}
+EVERYDAY_COMMANDS = {
+    "Daily work": ("stock", "order", "vote", "search", "treasury", "login"),
+    "Setting up": ("init", "coop", "profile", "shipping", "payment", "demo"),
+    "Running the node": ("run", "stop", "status", "config", "backup", "doctor"),
+}
+"""What `coopnode --help` lists. `coopnode help --all` lists `TOPICS`."""
 
 
 class LazyCommands(Mapping[str, click.Command]):

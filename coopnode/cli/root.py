@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, MutableMapping
+from collections.abc import Iterable, Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any, cast
 
 import click
 
-from coopnode.cli.command_index import ENTRIES, TOPICS, LazyCommands
+from coopnode.cli.command_index import ENTRIES, EVERYDAY_COMMANDS, TOPICS, LazyCommands
 from coopnode.cli.errors import report_errors
 from coopnode.common.garbage_collector import reduce_collections
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
+LIST_ALL_KEY = "coopnode.list_all"
+"""Set in the context's `meta` to make the help list every command."""
 _JSON_KEY = "coopnode.json"
 
 
@@ -59,12 +61,16 @@ class RootGroup(click.Group):
         with report_errors(as_json=context.meta[_JSON_KEY]), _explain_misplaced_json():
             return super().invoke(context)
 
-    def format_commands(self, _context: click.Context, formatter: click.HelpFormatter) -> None:
-        """List the commands by topic."""
-        width = max(map(len, ENTRIES))
-        for topic, entries in TOPICS.items():
+    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the everyday commands, or all of them, by topic."""
+        topics: Mapping[str, Iterable[str]] = TOPICS if context.meta.get(LIST_ALL_KEY) else EVERYDAY_COMMANDS
+        width = max(len(name) for names in topics.values() for name in names)
+        for topic, names in topics.items():
             with formatter.section(topic):
-                formatter.write_dl([(name.ljust(width), entry.summary) for name, entry in entries.items()])
+                formatter.write_dl([(name.ljust(width), ENTRIES[name].summary) for name in names])
+        if topics is EVERYDAY_COMMANDS:
+            formatter.write_paragraph()
+            formatter.write_text(f"`coopnode help --all` lists all {len(ENTRIES)} commands.")
 
     def shell_complete(self, context: click.Context, incomplete: str) -> list[CompletionItem]:
         """Complete command names and options without importing any command."""

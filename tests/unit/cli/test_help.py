@@ -108,8 +108,16 @@ def test_summaries_match_the_docstrings() -> None:
     assert all(command.name == name for name, command in main.commands.items())
 
 
-def test_root_help_groups_every_command_by_topic() -> None:
+def test_root_help_lists_only_everyday_commands() -> None:
     text = CliRunner().invoke(main, ["--help"]).stdout
+    listed = [name for name in re.findall(r"^  (\S+)", text, re.MULTILINE) if name in ENTRIES]
+    assert len(listed) <= 20
+    assert listed[:3] == ["stock", "order", "vote"]
+    assert "coopnode help --all" in text
+
+
+def test_full_help_groups_every_command_by_topic() -> None:
+    text = CliRunner().invoke(main, ["help", "--all"]).stdout
     listed = []
     for topic, entries in TOPICS.items():
         section = text.partition(f"\n{topic}:\n")[2].partition("\n\n")[0]
@@ -123,7 +131,7 @@ def test_root_help_groups_every_command_by_topic() -> None:
 def test_no_description_is_cut_off(width: int) -> None:
     for words, group in COMMANDS.items():
         if isinstance(group, click.Group):
-            text = "".join(CliRunner().invoke(main, [*words, "--help"], terminal_width=width).stdout.split())
+            text = "".join(CliRunner().invoke(main, ["help", "--all", *words], terminal_width=width).stdout.split())
             for name, command in group.commands.items():
                 summary = "".join((command.help or "").partition("\n\n")[0].split())
                 assert summary.endswith("."), (words, name)
