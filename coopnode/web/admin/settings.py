@@ -149,6 +149,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Test whether the public address leads to this node."""
         return await address.render(request, test_result=await run_address_test(admin.node))
 
+    async def show_overview(request: web.Request) -> web.StreamResponse:
+        """Link to the settings pages that the user may open."""
+        return await admin.render_page(request, "admin/settings/overview.html", lambda *_: {})
+
+    yield admin.page_route(PATH, show_overview, Permission.ADMIN_ACCESS)
     yield admin.page_route(general.path, general.show, Permission.SETTINGS_READ)
     yield admin.form_route(general.path, general.save, Permission.SETTINGS_WRITE)
     for page in (email, address, backups, advanced):

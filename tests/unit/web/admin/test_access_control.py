@@ -118,6 +118,7 @@ ACCESS = {
     "/admin/guests": ("OM", "OM"),
     "/admin/checklist": ("", "OM"),
     "/admin/legal": ("OM", "OM"),
+    "=/admin/settings": (ALL, ""),
     "/admin/settings": ("O", "O!"),
     "/admin/settings/general": ("OM", "OM"),
     "/admin/settings/restart": ("", "OM"),
@@ -241,3 +242,17 @@ async def test_fulfillment_changes_quantities_but_no_price(tmp_path: Path) -> No
         assert (await session.post_form(f"{path}/edit", **form, sku0="flour", quantity0="1")).status == 303
         assert (await node.node.execute(GetOrder(order))).total != before.total
     market.net.close()
+
+
+async def test_settings_overview_links_to_exactly_the_pages_that_a_role_may_open(node: RunningNode) -> None:
+    async def list_links(session: AdminSession) -> list[str]:
+        main = (await session.get("/admin/settings")).text.partition("<main")[2]
+        return re.findall(r'<li><a href="([^"]+)"', main)
+
+    await node.node.execute(AddUser("ada", Role.ACCOUNTANT))
+    owner, accountant = await start_session(node, "owner"), await start_session(node, "ada")
+    paths = await list_links(owner)
+    assert {(await owner.get(path)).status for path in paths} == {200}
+    allowed = [path for path in paths if not is_denied(await accountant.get(path))]
+    assert await list_links(accountant) == allowed
+    assert ("/admin/taxes" in allowed, "/admin/keys" in allowed) == (True, False)
