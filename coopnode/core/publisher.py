@@ -227,6 +227,12 @@ class CatalogPublisher:
             )
         )
 
+    def list_awaited_peers(self, membership: CoopMembership) -> frozenset[bytes]:
+        """Return the members with whom a sync would bring this node closer to publishing."""
+        if self.phase is not PublisherPhase.WAITING:
+            return frozenset()
+        return membership.roster.members.teller_candidates.difference(self._synced_peers, [self.stream.member_id])
+
     @property
     def synced_peer_count(self) -> int:
         """Number of peers that have synced since startup."""

@@ -30,7 +30,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
-from coopnode.core.supervision import TaskWork, contain_errors, idle
+from coopnode.core.supervision import TaskWork, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
@@ -42,7 +42,7 @@ from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
 from coopnode.node.storefront_domains import StorefrontDomains
 from coopnode.p2p.admission import close_replaced_sessions
-from coopnode.p2p.anti_entropy import AntiEntropy
+from coopnode.p2p.anti_entropy import AWAITED_VISIT_INTERVAL_S, AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
 from coopnode.p2p.circuits.client import CircuitRelayClient
 from coopnode.p2p.circuits.server import CircuitRelayServer
@@ -170,6 +170,7 @@ class NodeRuntime:
             ("relay server", self.relay_server.run),
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
+            ("first sync", repeat(AWAITED_VISIT_INTERVAL_S, anti_entropy.visit_awaited_peer)),
             ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
             ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),

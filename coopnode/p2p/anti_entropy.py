@@ -12,6 +12,7 @@ from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
 from coopnode.protocol.p2p.overlay import is_evaluation_complete, is_full_mesh, select_peer_to_rotate
 
 log = logging.getLogger(__name__)
+AWAITED_VISIT_INTERVAL_S = 3.0
 VisitCallback = Callable[[bytes], bool]
 """Dials a member for a single exchange. Returns False if that is not possible now."""
 
@@ -33,6 +34,15 @@ class AntiEntropy:
             if self._context.is_member:
                 self.sync_with_random_peer()
                 self.rotate_unproductive_peer()
+
+    async def visit_awaited_peer(self) -> None:
+        """Catch up with a teller candidate that publishing waits for. Without a full mesh, no neighbor may be one."""
+        membership = self._context.membership
+        if membership is None or not self._context.is_member or is_full_mesh(len(membership.roster.current)):
+            return
+        awaited = self._context.publisher.list_awaited_peers(membership).difference(self._gossip.get_connections())
+        for peer in self._shuffle(awaited)[:1]:
+            self._visit(peer)
 
     def sync_with_random_peer(self) -> None:
         """Catch up with a random member, over an existing connection or a short-lived one."""

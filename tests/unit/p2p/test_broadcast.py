@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import pytest_asyncio
@@ -12,6 +13,7 @@ import pytest_asyncio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
+from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p import anti_entropy
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.connection import PeerConnection
@@ -109,6 +111,22 @@ async def test_unconnected_nodes_sync_through_a_visit(cluster: LiveCluster) -> N
     await wait_until(lambda: not visit.is_open, "for the visitor to leave")
     assert not anna.get_rejections()
     assert not bert.get_rejections()
+
+
+async def test_waiting_node_visits_teller_candidates_that_are_no_neighbors(
+    cluster: LiveCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, bert = await cluster.create_coop("anna", "bert")
+    visit = Mock()
+    anti_entropy = AntiEntropy(bert.context, Mock(get_connections=dict), visit)
+    with monkeypatch.context() as patch:
+        patch.setattr("coopnode.p2p.anti_entropy.is_full_mesh", lambda _: False)
+        patch.setattr(bert.context.publisher, "_synced_peers", set())
+        patch.setattr(bert.context.publisher, "update_phase", Mock())
+        for phase in (PublisherPhase.READY, PublisherPhase.WAITING):
+            patch.setattr(bert.context.publisher, "phase", phase)
+            await anti_entropy.visit_awaited_peer()
+    visit.assert_called_once_with(anna.context.member_id)
 
 
 async def test_anti_entropy_covers_neighbors_and_other_members(
