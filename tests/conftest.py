@@ -54,7 +54,9 @@ SLOW_PATHS = (
     "unit/governance",
     "unit/node",
     "unit/p2p",
+    "unit/sales/customers",
     "unit/sales/group_buys/test_service.py",
+    "unit/sales/shipping",
     "unit/sales/storefronts",
     "unit/shopping/planner",
     "unit/simulator",
@@ -65,10 +67,13 @@ SLOW_PATHS = (
     "unit/treasury/test_reports.py",
     "unit/web/admin",
     "unit/web/notifications",
+    "unit/web/shop/test_account.py",
     "unit/web/shop/test_cart.py",
     "unit/web/shop/test_governance.py",
     "unit/web/shop/test_orders.py",
     "unit/web/shop/test_shopping.py",
+    "unit/web/test_members_only.py",
+    "unit/web/test_moderation.py",
     "unit/web/workers",
 )
 """Tests that `make test` leaves to `make test-all`."""
