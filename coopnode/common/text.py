@@ -48,7 +48,7 @@ def parse_json(data: str | bytes, max_values: int = MAX_JSON_VALUES) -> Any:
     """Like `load_json`, but also raise ValueError for lone surrogates, which records cannot hold."""
     text = data if isinstance(data, str) else data.decode(json.detect_encoding(data))
     value = load_json(text, max_values)
-    if "\\ud" in text or "\\uD" in text:
+    if len(text) > _MAX_NATIVE_JSON_CHARS or "\\ud" in text or "\\uD" in text:  # searching holds the GIL
         pending = [value]
         while pending:
             item = pending.pop()

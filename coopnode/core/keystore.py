@@ -14,7 +14,7 @@ import base64
 import hashlib
 import hmac
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -36,6 +36,8 @@ from coopnode.protocol.errors import ProtocolError
 ARGON2_PASSES = 3
 ARGON2_LANES = 4
 ARGON2_KIB = 64 * 1024
+STREAM_CHUNK_BYTES = 64 * 1024
+_TAG_BYTES = 16
 CLAIM_PREFIX = "coopnode-key:"
 RandomBytes = Callable[[int], bytes]
 _MAX_ARGON2_COST = {"passes": 64, "lanes": 64, "memory_kib": 2 * 1024 * 1024}
@@ -346,18 +348,30 @@ def decrypt_secret(member_keys: MemberKeys, ciphertext: bytes, label: str) -> by
 
 
 def encrypt_with_passphrase(passphrase: str, data: bytes, label: bytes, random_bytes: RandomBytes) -> bytes:
-    """Return a 16-byte salt and *data* encrypted with Argon2id and ChaCha20-Poly1305. Each key is used once."""
+    """Return a 16-byte salt and *data* encrypted with Argon2id and ChaCha20-Poly1305. Each key is used once.
+
+    The data is encrypted in chunks (STREAM, as in age), because the cipher keeps other threads waiting while it runs.
+    """
     salt = random_bytes(16)
-    return salt + ChaCha20Poly1305(derive_passphrase_key(passphrase, salt)).encrypt(bytes(12), data, label)
+    cipher = ChaCha20Poly1305(derive_passphrase_key(passphrase, salt))
+    chunks = _iter_chunks(memoryview(data), STREAM_CHUNK_BYTES)
+    return b"".join([salt, *(cipher.encrypt(nonce, chunk, label) for nonce, chunk in chunks)])
 
 
 def decrypt_with_passphrase(passphrase: str, ciphertext: memoryview, label: bytes) -> bytes:
     """Reverse `encrypt_with_passphrase`. Raises SecretDecryptionError if the passphrase or *label* differs."""
     try:
-        key = derive_passphrase_key(passphrase, bytes(ciphertext[:16]))
-        return ChaCha20Poly1305(key).decrypt(bytes(12), ciphertext[16:], label)
+        cipher = ChaCha20Poly1305(derive_passphrase_key(passphrase, bytes(ciphertext[:16])))
+        chunks = _iter_chunks(ciphertext[16:], STREAM_CHUNK_BYTES + _TAG_BYTES)
+        return b"".join(cipher.decrypt(nonce, chunk, label) for nonce, chunk in chunks)
     except (InvalidTag, ValueError) as error:
         raise SecretDecryptionError("The passphrase is wrong, or the data is damaged.") from error
+
+
+def _iter_chunks(data: memoryview, size: int) -> Iterator[tuple[bytes, memoryview]]:
+    """Yield at least one (nonce, chunk). The nonce numbers the chunk and marks the last, so none can be dropped."""
+    for number, start in enumerate(range(0, len(data) or 1, size)):
+        yield number.to_bytes(11, "big") + bytes([start + size >= len(data)]), data[start : start + size]
 
 
 def _derive_vault_key(member_keys: MemberKeys) -> bytes:

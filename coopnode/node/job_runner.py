@@ -115,7 +115,7 @@ class JobRunner:
     async def _run(self, kind: JobKind, job: JobRow) -> JobResult:
         try:
             if kind.run is None:
-                raise NotImplementedError(kind.name)
+                raise LookupError(f"no installed feature runs jobs of kind {kind.name}")
             async with asyncio.timeout(kind.timeout_s):
                 result = await kind.run(self._host, job) or JobResult()
         except StorageUnavailableError:  # not the job's fault

@@ -269,6 +269,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-pools": "/admin/group-buys",
         "own-orders": "/admin/orders",
         "own-order": f"/admin/orders/{order}",
+        "admin-order-edit": f"/admin/orders/{order}/edit",
         "own-pick": "/admin/orders/pick-list",
         "own-replies": "/admin/orders/replies",
         "admin-invoice-settings": "/admin/invoice-settings",

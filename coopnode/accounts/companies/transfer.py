@@ -186,7 +186,8 @@ def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> tuple[No
 def encrypt_archive(env: Environment, data: bytes, passphrase: str) -> bytes:
     """Return the file to download. Slow, so run it in a thread. Raises InvalidInputError if it is weak."""
     passwords.check_strength(passphrase)
-    return MAGIC + keystore.encrypt_with_passphrase(passphrase, data, MAGIC, env.random_bytes)
+    # Unlike `+`, `join` lets other threads run while it copies.
+    return b"".join((MAGIC, keystore.encrypt_with_passphrase(passphrase, data, MAGIC, env.random_bytes)))
 
 
 def decrypt_archive(file: bytes, passphrase: str) -> CompanyArchive:

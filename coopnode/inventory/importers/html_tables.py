@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import islice, pairwise
+from itertools import islice
 from pathlib import Path
 
 from coopnode.inventory.importers.encodings import detect_encoding
@@ -25,6 +25,8 @@ from coopnode.inventory.importers.tables import (
 )
 
 MAX_BYTES = 64 * 1024 * 1024
+MAX_ROW_CHARS = 2 * 1024 * 1024
+_READ_CHARS = 256 * 1024
 MAX_SKIPPED_CELLS = 1_000
 """The most cells that an `ss:Index` attribute may skip."""
 MAX_COLUMNS = 16_384
@@ -42,10 +44,10 @@ _COLSPAN = re.compile(r"""\bcolspan=["']?(\d{1,3})\b""", re.IGNORECASE)
 class HtmlTable(TableSource):
     """An HTML or SpreadsheetML table."""
 
-    text: str
+    encoding: str
 
     def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
-        for number, cells in _iter_rows(self.text):
+        for number, cells in _iter_rows(self.path, self.encoding):
             # Trailing empty cells may be omitted.
             yield RawRow(number, number, number, cells + [""] * (len(self.columns) - len(cells)))
 
@@ -58,17 +60,29 @@ def open_html_table(path: Path, head: bytes, is_known_header: HeaderPredicate) -
         raise UnreadableFileError(
             "{name} is too large for a spreadsheet import. Save it as CSV, which has no size limit.", name=path.name
         )
-    text = path.read_text(detect_encoding(path, head), errors="replace")
-    header = find_header(list(islice(_iter_rows(text), MAX_HEADER_ROW)), is_known_header)
+    encoding = detect_encoding(path, head)
+    header = find_header(list(islice(_iter_rows(path, encoding), MAX_HEADER_ROW)), is_known_header)
     if header is None or not is_known_header(frozenset(header.columns)):
         return None
-    return HtmlTable(path, header, text)
+    return HtmlTable(path, header, encoding)
 
 
-def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
-    starts = [match.end() for match in _ROW.finditer(text)]
-    for number, (start, end) in enumerate(pairwise([*starts, len(text)]), 1):
-        yield number, _parse_cells(text[start:end])
+def _iter_rows(path: Path, encoding: str) -> Iterator[tuple[int, list[str]]]:
+    return enumerate(map(_parse_cells, islice(_split_rows(path, encoding), 1, None)), 1)
+
+
+def _split_rows(path: Path, encoding: str) -> Iterator[str]:
+    """Yield the text before the first row, then each row. Raises UnreadableFileError if one is too long."""
+    rest = ""
+    with path.open(encoding=encoding, errors="replace") as file:
+        while text := file.read(_READ_CHARS):
+            *rows, rest = _ROW.split(rest + text)
+            yield from rows
+            if len(rest) > MAX_ROW_CHARS:
+                raise UnreadableFileError(
+                    "{name} has a value of several megabytes. Export it without embedded images.", name=path.name
+                )
+    yield rest
 
 
 def _parse_cells(row: str) -> list[str]:

@@ -224,3 +224,14 @@ def test_secrets_survive_rotation_but_not_recovery() -> None:
         with pytest.raises(keystore.SecretDecryptionError):
             keystore.decrypt_secret(keys_now, ciphertext, purpose)
     assert keystore.derive_secret(after_theft, "address") != keystore.derive_secret(member_keys, "address")
+
+
+def test_passphrase_encryption_detects_dropped_and_reordered_chunks() -> None:
+    data = b"a" * keystore.STREAM_CHUNK_BYTES + b"b" * keystore.STREAM_CHUNK_BYTES
+    file = keystore.encrypt_with_passphrase("secret", data, b"label", bytes)
+    assert keystore.decrypt_with_passphrase("secret", memoryview(file), b"label") == data
+    middle = (len(file) + 16) // 2
+    salt, first, last = file[:16], file[16:middle], file[middle:]
+    for damaged in (salt, salt + first, salt + last, salt + last + first):
+        with pytest.raises(keystore.SecretDecryptionError):
+            keystore.decrypt_with_passphrase("secret", memoryview(damaged), b"label")
