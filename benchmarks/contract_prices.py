@@ -20,16 +20,16 @@ from benchmarks.listing_generator import ListingGenerator
 from benchmarks.results import BenchmarkResult
 from coopnode.accounts.buyers import sign_in
 from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts.price_lists import files, operations
+from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.node.registry import register_message_handlers
 from coopnode.p2p.messaging import outbox
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.orders.price_lists import MAX_PRICE_LINES
-from coopnode.sales.price_lists import files, operations
-from coopnode.sales.price_lists.rpc_schemas import ImportPriceList
 from coopnode.storage import Transaction
-from coopnode.storage.tables.trade_accounts import TradeAccountRow
 from coopnode.web.rendering.templates import get_buyer_cookie_name
 from coopnode.web.shop.catalog import PRODUCTS_PER_PAGE
 from tests.support.companies import create_company

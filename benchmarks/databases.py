@@ -19,9 +19,9 @@ from benchmarks.hub import populate_hub
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.replication import measure_replication
 from benchmarks.results import BenchmarkResult
-from coopnode.cli.commands.db import migrate_database
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
+from coopnode.modules.hub.cli import migrate_database
 from tests.support.postgres import PostgresServer, start_server
 
 QUERY_COUNT = 100
@@ -42,7 +42,7 @@ def benchmark_databases(count: int, directory: Path | None = None, workers: int 
 
 def benchmark_raw_queries(server: PostgresServer, count: int) -> Iterator[BenchmarkResult]:
     """Measure a raw chunk read, and a one-word search in PostgreSQL and in tantivy."""
-    from coopnode.storage.postgres import connect, dsn
+    from coopnode.modules.hub.postgres import connect, dsn
 
     connection = connect.connect_to_server(dsn.parse_dsn(server.url(Path("bare"))))
     connection.execute_script(

@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from heapq import heappop, heappush
 from random import Random
 
+from coopnode.modules.simulator.network import REGION_LATENCY_FACTORS
+from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.protocol.limits import LAZY_PUSH_DELAY_MS, MIN_GRAFT_TIMEOUT_MS
 from coopnode.protocol.p2p.overlay import OverlayConnection, select_peers_to_dial
-from coopnode.simulator.network import REGION_LATENCY_FACTORS
-from coopnode.simulator.parameters import SimulationParameters
 
 GRAFT_PROBABILITY = 1 / 500
 """Chance that a message must be requested; calibrated to the simulator at 50, 500 and 2,000 members."""

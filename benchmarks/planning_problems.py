@@ -8,7 +8,7 @@ from __future__ import annotations
 from math import hypot
 from random import Random
 
-from coopnode.shopping.planner.problem import (
+from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
     ItemDemand,
     PlanLimits,

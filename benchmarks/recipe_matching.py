@@ -28,10 +28,10 @@ from pathlib import Path
 
 from benchmarks.matching import LabeledMatch, find_best_scores, label_judged_queries, open_shop
 from coopnode.common.units import UNITS_BY_CODE
-from coopnode.shopping.match_scoring import CONFIDENCE_WEIGHTS, MatchScore
-from coopnode.shopping.parser.models import LineQuantity
-from coopnode.shopping.parser.parse import parse_list
-from coopnode.shopping.recipe_lines import to_product_line
+from coopnode.modules.shopping.match_scoring import CONFIDENCE_WEIGHTS, MatchScore
+from coopnode.modules.shopping.parser.models import LineQuantity
+from coopnode.modules.shopping.parser.parse import parse_list
+from coopnode.modules.shopping.recipe_lines import to_product_line
 
 STOCK_SIZE = 600
 _TOP_MATCH_WEIGHT = 7

@@ -21,10 +21,10 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.tpp_parser import SHORTAGE_PENALTY_MINOR, InvalidTppFileError, describe_shortage, read_tpp_file
-from coopnode.shopping.planner.cp_sat import SolverUnavailableError, solve_exactly
-from coopnode.shopping.planner.plan import PurchasePlan
-from coopnode.shopping.planner.problem import PlanningMode, PurchaserProblem
-from coopnode.shopping.planner.solve import solve_plan
+from coopnode.modules.shopping.planner.cp_sat import SolverUnavailableError, solve_exactly
+from coopnode.modules.shopping.planner.plan import PurchasePlan
+from coopnode.modules.shopping.planner.problem import PlanningMode, PurchaserProblem
+from coopnode.modules.shopping.planner.solve import solve_plan
 
 MAX_WALL_TIME_FACTOR = 3
 _INTEGER_PATTERN = re.compile(r"\s*([0-9]+)(?:\.0*)?\s*")

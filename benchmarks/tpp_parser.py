@@ -15,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from coopnode.shopping.planner.problem import (
+from coopnode.modules.shopping.planner.problem import (
     ItemDemand,
     PlannerShop,
     PurchaserProblem,

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 from benchmarks.planning_problems import generate_problem
 from benchmarks.results import BenchmarkResult
-from coopnode.shopping.planner.problem import PlanningMode
-from coopnode.shopping.planner.solve import solve_plan
+from coopnode.modules.shopping.planner.problem import PlanningMode
+from coopnode.modules.shopping.planner.solve import solve_plan
 
 LOWER_BOUNDS: dict[tuple[int, int], dict[int, int]] = {
     (40, 30): {0: 25207, 1: 28647, 3: 30888, 4: 30694, 6: 32557},

@@ -26,14 +26,16 @@ from coopnode.catalog.schemas import (
     NodeStatusResponse,
 )
 from coopnode.client.client import ApiClient
-from coopnode.goal_rooms.schemas import (
+from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.modules.goal_rooms.schemas import (
     OpenRoomRequest,
     OpenRoomResponse,
     RoomActionRequest,
     RoomActionResponse,
     RoomResponse,
 )
-from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
+from coopnode.modules.storefronts.schemas import StorefrontDetailResponse, StorefrontSchema
 from coopnode.sales.schemas import (
     CartEstimateRequest,
     CartEstimateResponse,
@@ -46,8 +48,6 @@ from coopnode.sales.schemas import (
     PostalAddress,
     SellerOrderInput,
 )
-from coopnode.sales.storefronts.schemas import StorefrontDetailResponse, StorefrontSchema
-from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 
 __all__ = [
     "ApiClient",

@@ -29,14 +29,16 @@ from coopnode.catalog.schemas import (
 )
 from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
 from coopnode.common.errors import NodeError
-from coopnode.goal_rooms.schemas import (
+from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.modules.goal_rooms.schemas import (
     OpenRoomRequest,
     OpenRoomResponse,
     RoomActionRequest,
     RoomActionResponse,
     RoomResponse,
 )
-from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
+from coopnode.modules.storefronts.schemas import StorefrontDetailResponse, StorefrontListResponse
 from coopnode.sales.legal.schemas import LegalTextsResponse
 from coopnode.sales.schemas import (
     CartEstimateRequest,
@@ -45,8 +47,6 @@ from coopnode.sales.schemas import (
     CheckoutResponse,
     OrderEventRequest,
 )
-from coopnode.sales.storefronts.schemas import StorefrontDetailResponse, StorefrontListResponse
-from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.web.api import endpoints
 
 RETRY_DELAY_S = 5.0

@@ -27,7 +27,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
-from coopnode.node.hosting import archive, archive_encryption
+from coopnode.node.archives import archive, archive_encryption
 from coopnode.node.rpc_schemas import BackupSource
 from coopnode.storage import open_database, snapshot
 from coopnode.storage.image_store import ImageStore

@@ -14,15 +14,15 @@ from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.keystore import SecretDecryptionError
 from coopnode.integrations.deliveries import RETRY_DELAYS_S, SignedRequest, build_request
+from coopnode.modules.punchout.tables import PUNCHOUT_JOB
 from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, open_client
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
-from coopnode.storage.tables.punchout import PUNCHOUT_JOB
 from coopnode.storage.tables.webhooks import WEBHOOK_JOB, decode_event
 
 with lazy_imports():
     from coopnode.integrations import webhooks
-    from coopnode.integrations.punchout import connections, notices
+    from coopnode.modules.punchout import connections, notices
 
 REQUEST_TIMEOUT_S = 15.0
 MAX_RESPONSE_BYTES = 64 * 1024

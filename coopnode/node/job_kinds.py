@@ -9,16 +9,16 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.jobs import JobKind
 
 with lazy_imports():
-    from coopnode.accounts.standing_orders import scheduler as standing_order_scheduler
     from coopnode.catalog import skipped_records
     from coopnode.core import isolation
     from coopnode.inventory import product_states
-    from coopnode.inventory.feeds import sales_writeback
+    from coopnode.modules.feeds.writeback import jobs as sales_writeback
+    from coopnode.modules.standing_orders import scheduler as standing_order_scheduler
+    from coopnode.modules.stripe import jobs as stripe_reconciler
     from coopnode.node import http_jobs
     from coopnode.node.notifications import delivery as notifications
     from coopnode.p2p.messaging import send_receive
     from coopnode.p2p.sync import scheduler as sync_scheduler
-    from coopnode.sales.payments import stripe_reconciler
 
 _JOB_MODULES: dict[str, ModuleType] = {
     **dict.fromkeys(("block", "consensus", "gossip"), isolation),

@@ -20,8 +20,8 @@ from coopnode.storage import Transaction
 from coopnode.treasury import totals
 
 with lazy_imports():
-    from coopnode.accounts.standing_orders import scheduler
     from coopnode.moderation import reports
+    from coopnode.modules.standing_orders import scheduler
 
 
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2

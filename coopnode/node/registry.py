@@ -12,60 +12,66 @@ from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
 with lazy_imports():
     from coopnode.accounts import audit as audit_log
     from coopnode.accounts import users
-    from coopnode.accounts.companies import operations as company_operations
-    from coopnode.accounts.companies import rfqs as company_rfqs
-    from coopnode.accounts.standing_orders import operations as standing_order_operations
     from coopnode.catalog.categories import operations as category_operations
     from coopnode.catalog.places import gazetteer
-    from coopnode.goal_rooms import calendar as room_calendar
-    from coopnode.goal_rooms import files as room_files
-    from coopnode.goal_rooms import guests as room_guests
-    from coopnode.goal_rooms import handlers as room_handlers
-    from coopnode.goal_rooms import operations as room_operations
-    from coopnode.goal_rooms import rfq_responses, testimonial_operations
-    from coopnode.goal_rooms import service as room_service
-    from coopnode.governance import brands, guide_pages
     from coopnode.governance import operations as governance_operations
     from coopnode.governance.members import founding, keys
     from coopnode.governance.members import operations as member_operations
     from coopnode.governance.procedure import operations as procedure_operations
     from coopnode.integrations import tokens, webhooks
-    from coopnode.integrations.punchout import notices as punchout_notices
-    from coopnode.inventory import bulk_actions, reorder, stock
+    from coopnode.inventory import bulk_actions, stock
     from coopnode.inventory import operations as inventory_operations
     from coopnode.inventory.exporters import operations as export_operations
-    from coopnode.inventory.feeds import operations as feed_operations
     from coopnode.inventory.importers import operations as import_operations
     from coopnode.moderation import decisions as moderation_decisions
     from coopnode.moderation import reports as listing_reports
+    from coopnode.modules.bank import operations as bank_operations
+    from coopnode.modules.bank.direct_debits import mandates
+    from coopnode.modules.bank.direct_debits import operations as direct_debits
+    from coopnode.modules.companies import operations as company_operations
+    from coopnode.modules.feeds import operations as feed_operations
+    from coopnode.modules.goal_rooms import calendar as room_calendar
+    from coopnode.modules.goal_rooms import files as room_files
+    from coopnode.modules.goal_rooms import guests as room_guests
+    from coopnode.modules.goal_rooms import handlers as room_handlers
+    from coopnode.modules.goal_rooms import operations as room_operations
+    from coopnode.modules.goal_rooms import service as room_service
+    from coopnode.modules.goal_rooms import testimonial_operations
+    from coopnode.modules.group_buys import operations as group_buy_operations
+    from coopnode.modules.guides import operations as guide_pages
+    from coopnode.modules.guides.brands import operations as brands
+    from coopnode.modules.pickup_routes import operations as pickup_route_operations
+    from coopnode.modules.punchout import notices as punchout_notices
+    from coopnode.modules.rfqs import company_requests as company_rfqs
+    from coopnode.modules.rfqs import operations as quote_operations
+    from coopnode.modules.rfqs import posting as rfq_operations
+    from coopnode.modules.rfqs import responses as rfq_responses
+    from coopnode.modules.shopping import operations as shopping_operations
+    from coopnode.modules.shopping.reorder import operations as reorder
+    from coopnode.modules.standing_orders import operations as standing_order_operations
+    from coopnode.modules.storefronts import commissions, earnings, licenses, sections
+    from coopnode.modules.storefronts import operations as storefront_operations
+    from coopnode.modules.trade_accounts import accounts as trade_accounts
+    from coopnode.modules.trade_accounts import handlers as customer_handlers
+    from coopnode.modules.trade_accounts import operations as customer_operations
+    from coopnode.modules.trade_accounts.price_lists import delivery as price_lists
+    from coopnode.modules.trade_accounts.price_lists import operations as price_list_operations
     from coopnode.node import job_operations
     from coopnode.node import operations as node_operations
     from coopnode.node.succession import operations as succession_operations
     from coopnode.sales.amendments import operations as amendment_operations
-    from coopnode.sales.bank import operations as bank_operations
-    from coopnode.sales.customers import accounts as trade_accounts
-    from coopnode.sales.customers import handlers as customer_handlers
-    from coopnode.sales.customers import operations as customer_operations
     from coopnode.sales.discounts import operations as discount_operations
-    from coopnode.sales.group_buys import operations as group_buy_operations
     from coopnode.sales.guests import operations as guest_operations
     from coopnode.sales.invoices import operations as invoice_operations
     from coopnode.sales.legal import operations as legal_operations
-    from coopnode.sales.orders import commissions, csv_export, pick_list, saved_replies
+    from coopnode.sales.orders import csv_export, pick_list, saved_replies
     from coopnode.sales.orders import handlers as order_handlers
     from coopnode.sales.orders import operations as order_operations
     from coopnode.sales.payments import operations as payment_operations
-    from coopnode.sales.price_lists import delivery as price_lists
-    from coopnode.sales.price_lists import operations as price_list_operations
-    from coopnode.sales.rfqs import operations as quote_operations
-    from coopnode.sales.shipping import delivery_day_operations, pickup_route_operations
+    from coopnode.sales.shipping import delivery_day_operations
     from coopnode.sales.shipping import operations as shipping_operations
-    from coopnode.sales.storefronts import earnings, licenses, sections
-    from coopnode.sales.storefronts import operations as storefront_operations
     from coopnode.sales.taxes import operations as tax_operations
-    from coopnode.shopping import operations as shopping_operations
-    from coopnode.shopping import rfq_operations
-    from coopnode.treasury import audits, direct_debits, mandates
+    from coopnode.treasury import audits
     from coopnode.treasury import operations as treasury_operations
 
 _OPERATION_MODULES = {

@@ -33,6 +33,7 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.core.supervision import TaskWork, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
+from coopnode.modules.storefronts.domains import StorefrontDomains
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
 from coopnode.node.job_kinds import get_job_kind
@@ -40,7 +41,6 @@ from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
-from coopnode.node.storefront_domains import StorefrontDomains
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AWAITED_VISIT_INTERVAL_S, AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
@@ -72,7 +72,7 @@ from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import StorageError, Transaction
 
 with lazy_imports():
-    from coopnode.inventory.feeds import scheduler as feed_scheduler
+    from coopnode.modules.feeds import scheduler as feed_scheduler
     from coopnode.p2p import mdns
 
 P = ParamSpec("P")

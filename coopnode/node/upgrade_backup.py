@@ -24,7 +24,7 @@ from coopnode.storage.engines import open_read_only
 
 with lazy_imports():
     from coopnode.node import backup
-    from coopnode.node.hosting import archive
+    from coopnode.node.archives import archive
 
 log = logging.getLogger(__name__)
 UPGRADE_BACKUP_PREFIX = f"{PREVIOUS_PREFIX}upgrade-"

@@ -13,11 +13,11 @@ from msgspec import Meta, field
 
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, Count, HexHash, MemberId, TimestampMs, describe_field
+from coopnode.modules.shopping.schemas import LatLonText
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.sales.legal.schemas import LegalTextVersion
 from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentMethodName, PaymentOptionSchema
-from coopnode.shopping.schemas import LatLonText
 
 Sku = Annotated[str, Meta(min_length=1, max_length=64)]
 OrderQuantity = Annotated[

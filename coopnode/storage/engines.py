@@ -17,7 +17,7 @@ def open_database(path: Path, url: str = "") -> database.Database:
     """Open or create the SQLite database at *path*, or the PostgreSQL database at *url*. Raises StorageError."""
     try:
         if url:
-            from coopnode.storage.postgres.database import PostgresDatabase
+            from coopnode.modules.hub.postgres.database import PostgresDatabase
 
             return PostgresDatabase(path, url)
         return database.Database(path)
@@ -32,7 +32,7 @@ def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = Fa
     *ignore_schema_errors* skips tables whose schema is corrupt. Raises StorageError.
     """
     if url:
-        from coopnode.storage.postgres import database as postgres_database
+        from coopnode.modules.hub.postgres import database as postgres_database
 
         with postgres_database.open_read_only(url) as tx:
             yield tx

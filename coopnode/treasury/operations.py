@@ -30,7 +30,7 @@ from coopnode.protocol.treasury.journal import (
 )
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
-from coopnode.sales.bank.transfers import parse_party
+from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
 from coopnode.treasury import audits, billing_statements, journal_export, payouts, reports, views
 from coopnode.treasury.journal_export import FILE_EXTENSIONS

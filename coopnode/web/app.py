@@ -19,9 +19,12 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
+from coopnode.modules.hosting import middleware as middleware_tenant_proxy
+from coopnode.modules.hosting.supervisor import TenantSupervisor
+from coopnode.modules.hub.workers.pool import WorkerPool
+from coopnode.modules.storefronts.middleware import StorefrontTraffic
 from coopnode.node.connectivity.report import track_access
 from coopnode.node.disk_full import maintain_reserve
-from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.router_ports import RouterPorts
 from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
@@ -31,7 +34,6 @@ from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
 from coopnode.web.middleware import response_cache, responses
-from coopnode.web.middleware import tenant_proxy as middleware_tenant_proxy
 from coopnode.web.middleware.connection_limits import create_limited_runner
 from coopnode.web.middleware.fair_queue import (
     create_fair_queue_middleware,
@@ -42,7 +44,6 @@ from coopnode.web.middleware.fair_queue import (
 from coopnode.web.middleware.peer_only import peer_only_middleware
 from coopnode.web.middleware.plain_http import create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
-from coopnode.web.middleware.storefronts import StorefrontTraffic
 from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
@@ -58,7 +59,6 @@ from coopnode.web.shutdown import (
     close_if_shutting_down,
     drain_connections,
 )
-from coopnode.web.workers.pool import WorkerPool
 
 with lazy_imports():
     from coopnode.web import control_operations

@@ -27,12 +27,13 @@ from coopnode.governance.rpc_schemas import (
     SecretPollExport,
     VerifyMinutes,
 )
-from coopnode.inventory.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
-from coopnode.inventory.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
+from coopnode.modules.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
+from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
+from coopnode.modules.hosting.supervisor import TenantSupervisor
+from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
-from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.https.rpc_schemas import RenewCertificate
 from coopnode.node.liveness import report as liveness
 from coopnode.node.notifications import scheduler
@@ -66,7 +67,6 @@ from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccessio
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.p2p.sync.manual_sync import OnDemandSync
-from coopnode.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.metrics import MetricsCollector
@@ -79,9 +79,9 @@ from coopnode.web.shutdown import ShutdownController
 with lazy_imports():
     from coopnode.governance import audit
     from coopnode.governance.members import founding
-    from coopnode.node.hosting import management
+    from coopnode.modules.hosting import management
+    from coopnode.modules.shopping import api as shopping_api
     from coopnode.node.succession import operations as succession
-    from coopnode.web.api import shopping as shopping_api
 
 _AUDITED_NODE_OPERATIONS = (
     *(JoinCoop, JoinSuccessor, RunFeed, AcceptFeedChanges, ReportFeedSale, CreateLoginLink, RenewCertificate),

@@ -14,6 +14,9 @@ from coopnode.web.lazy_routes import LazyRoutes
 from coopnode.web.services.container import WebServices
 
 with lazy_imports():
+    from coopnode.modules.goal_rooms import api as goal_rooms
+    from coopnode.modules.shopping import api as shopping
+    from coopnode.modules.storefronts import api as storefronts
     from coopnode.web import verifier
     from coopnode.web.admin import routes as admin_pages
     from coopnode.web.api import (
@@ -22,13 +25,10 @@ with lazy_imports():
         chain_and_joining,
         circuits,
         forwarded_queries,
-        goal_rooms,
         governance,
         peer_messages,
         products,
         reference,
-        shopping,
-        storefronts,
         streams,
         webhooks,
     )

@@ -31,8 +31,8 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.support.rpc import rpc
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
 
 SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60"

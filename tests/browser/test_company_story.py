@@ -15,18 +15,18 @@ import pytest
 from lxml import etree
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import ExportOrders, ListOrders
-from coopnode.sales.price_lists.rpc_schemas import ImportPriceList
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.browser.test_pages import log_in
 from tests.conformance.einvoices import schematron
 from tests.support.rpc import rpc
+from tests.unit.modules.shopping.builders import product_records, profile_record
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.shopping.builders import product_records, profile_record
 from tests.unit.web.buyer_browser import enable_email, find_path, get_text, take_emails
 from tests.unit.web.harness import LocalCoop, RunningNode
 

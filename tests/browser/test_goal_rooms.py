@@ -11,7 +11,7 @@ from playwright.async_api import Browser, Page, expect
 
 from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.e2e.shop_process import ShopProcess, start_all
-from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_environment
+from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_environment
 from tests.unit.web.api.test_governance import serve_member
 
 

@@ -16,11 +16,11 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.common.i18n import LANGUAGES
 from coopnode.governance.ballot_status import get_ballot_status
 from coopnode.governance.rpc_schemas import CreateProposal
-from coopnode.inventory.feeds.rpc_schemas import AddFeed
-from coopnode.inventory.feeds.run_log import FeedTrigger
+from coopnode.modules.feeds.rpc_schemas import AddFeed
+from coopnode.modules.feeds.run_log import FeedTrigger
+from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.sales.storefronts.rpc_schemas import SetStorefront
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import PHONE, check_page
 from tests.support.rpc import rpc

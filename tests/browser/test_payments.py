@@ -9,24 +9,24 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
+from coopnode.modules.bank.direct_debits.mandates import load_mandate
+from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.node import job_runner
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
 from coopnode.sales.cart.checkout import is_link_expected
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.sales.payments import stripe_reconciler
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import billing_statements, reports
-from coopnode.treasury.mandates import load_mandate
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import check_page
 from tests.browser.test_checkout import ShopNetwork, fill_cart
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import enable_email, get_text, take_emails
 from tests.unit.web.harness import RunningNode, wait_until
 

@@ -15,7 +15,7 @@ from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
 from tests.support import cxml
 from tests.support.companies import create_company
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import BuyerBrowser, enable_email
 from tests.unit.web.harness import RunningNode, running_node
 

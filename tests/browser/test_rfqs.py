@@ -6,9 +6,9 @@ from pathlib import Path
 
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.modules.rfqs.tables import RfqResponseRow
+from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.protocol.goal_rooms import rfq_response
-from coopnode.shopping.rpc_schemas import AddRfq, ListRfqs
-from coopnode.storage.tables.rfq_responses import RfqResponseRow
 from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
 from tests.browser.test_order_admin import log_in
 from tests.support.rpc import rpc

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, BrowserContext, Page, expect
 
+from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
-from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import PHONE, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.support.rpc import rpc
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.harness import RunningNode
 
 

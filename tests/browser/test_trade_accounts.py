@@ -8,9 +8,9 @@ from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
+from tests.unit.modules.companies.test_account_pages import ADA, PATH, coop, open_checkout, set_up_company, shop
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.harness import RunningNode
-from tests.unit.web.shop.test_company_account import ADA, PATH, coop, open_checkout, set_up_company, shop
 
 __all__ = ["coop", "shop"]
 

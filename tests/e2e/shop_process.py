@@ -173,7 +173,7 @@ class ShopProcess:
     def query_rows(self, sql: str) -> list[Any]:
         """Run a read-only SQL query on the node's database."""
         if url := config_module.load_config(self.home / "config.toml").database_url:
-            from coopnode.storage.postgres.database import open_read_only
+            from coopnode.modules.hub.postgres.database import open_read_only
 
             with open_read_only(url) as tables:
                 return tables.connection.execute(sql).fetchall()

@@ -8,10 +8,10 @@ from typing import Any
 import aiohttp
 import pytest
 
+from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
 from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.sales.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
 from tests.support.network import wait_until
 from tests.unit.p2p.test_query_forwarding import NAILS, get, run_shops
 from tests.unit.web.admin.test_admin_pages import log_in_admin

@@ -12,7 +12,7 @@ from tests.unit.cli.runner import NodeCli
 
 DEFERRED_MODULES = (
     *("jinja2", "sqlite_utils", "segno", "stdnum", "aiosmtplib", "opening_hours", "prometheus_client"),
-    *("coopnode.sales.orders.handlers", "coopnode.goal_rooms.service", "coopnode.inventory.feeds.scheduler"),
+    *("coopnode.sales.orders.handlers", "coopnode.modules.goal_rooms.service", "coopnode.modules.feeds.scheduler"),
     *("coopnode.web.admin.routes", "coopnode.web.shop.routes", "coopnode.web.control_operations"),
 )
 SCRIPT = """

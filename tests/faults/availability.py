@@ -272,7 +272,7 @@ def _list_workers(pid: int) -> list[int]:
     pids = []
     for child in children:
         with suppress(OSError):  # The process has exited.
-            if b"coopnode.web.workers.local_read_worker" in Path(f"/proc/{child}/cmdline").read_bytes():
+            if b"coopnode.modules.hub.workers.local_read_worker" in Path(f"/proc/{child}/cmdline").read_bytes():
                 pids.append(int(child))
     return pids
 

@@ -40,7 +40,7 @@ from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, open_poll, sync_all
-from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR
 

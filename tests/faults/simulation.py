@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from coopnode.simulator import runner
-from coopnode.simulator.parameters import SimulationParameters, apply_overrides
-from coopnode.simulator.scenarios.chaos import MAX_CONVERGENCE_S
+from coopnode.modules.simulator import runner
+from coopnode.modules.simulator.parameters import SimulationParameters, apply_overrides
+from coopnode.modules.simulator.scenarios.chaos import MAX_CONVERGENCE_S
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 
 RUNS = 500

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from coopnode.simulator.parameters import apply_overrides
-from coopnode.simulator.scenarios import chaos
+from coopnode.modules.simulator.parameters import apply_overrides
+from coopnode.modules.simulator.scenarios import chaos
 from tests.faults.simulation import build_chaos_parameters, run_scenario, summarize_convergence
 
 

@@ -26,7 +26,7 @@ from coopnode.storage.image_store import ImageStore
 from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll
-from tests.unit.goal_rooms.room_environment import RoomEnvironment
+from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import FLOUR, OrderEnvironment

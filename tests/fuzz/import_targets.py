@@ -17,10 +17,6 @@ from unittest.mock import patch
 from xml.etree.ElementTree import Element, SubElement
 
 from coopnode.common.errors import ParseError
-from coopnode.inventory.feeds import connectors
-from coopnode.inventory.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries
-from coopnode.inventory.feeds.http_client import FeedHttpClient
-from coopnode.inventory.feeds.models import build_feed_config
 from coopnode.inventory.importers import archives, spreadsheets
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.importers.archives import ArchiveSource
@@ -37,12 +33,16 @@ from coopnode.inventory.importers.reader import FORMATS, BadRow, ImportFormat, R
 from coopnode.inventory.importers.record_files import RecordSource, open_records
 from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, open_xml
+from coopnode.modules.feeds import connectors
+from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries
+from coopnode.modules.feeds.http_client import FeedHttpClient
+from coopnode.modules.feeds.models import build_feed_config
 from coopnode.protocol.limits import KIB
 from tests.fuzz import spreadsheet_worker
 from tests.fuzz.input_targets import EXPECTED_ERRORS, ROOT, decode_text, make_seeds, write_scratch_file
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget
-from tests.unit.inventory.feeds import fake_odoo, fake_shopify, fake_woocommerce
-from tests.unit.inventory.feeds.harness import run_conversation, serve_http
+from tests.unit.modules.feeds import fake_odoo, fake_shopify, fake_woocommerce
+from tests.unit.modules.feeds.harness import run_conversation, serve_http
 
 EXAMPLES = sorted((ROOT / "examples" / "formats").iterdir())
 _SPREADSHEET_SUFFIXES = (".xlsx", ".ods")

@@ -26,18 +26,18 @@ from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.common import config, image_processing
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
-from coopnode.goal_rooms import what_if_tables
 from coopnode.inventory.importers.reader import UnreadableFileError
+from coopnode.modules.goal_rooms import what_if_tables
+from coopnode.modules.hub.postgres import dsn
+from coopnode.modules.shopping import models as shopping_models
+from coopnode.modules.shopping.match_models import LinePreference
+from coopnode.modules.shopping.parser import parse
 from coopnode.node import backup
 from coopnode.p2p import join
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import KIB, MIB
 from coopnode.sales.cart import models as cart_models
-from coopnode.shopping import models as shopping_models
-from coopnode.shopping import opening_hours
-from coopnode.shopping.match_models import LinePreference
-from coopnode.shopping.parser import parse
-from coopnode.storage.postgres import dsn
+from coopnode.common import opening_hours
 from coopnode.web.api import routing
 from coopnode.web.api.endpoints import ENDPOINTS
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget

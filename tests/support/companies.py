@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from coopnode.accounts.companies import registration, users
-from coopnode.accounts.companies.registration import CompanyDetails
 from coopnode.core.context import NodeContext
+from coopnode.modules.companies import registration, users
+from coopnode.modules.companies.registration import CompanyDetails
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyUserRow
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.companies import CompanyRole, CompanyRow, CompanyUserRow
 
 ADDRESS = PostalAddress(name="Harbor Canteen GmbH", street="Quay 1", postcode="10115", city="Berlin", country="DE")
 

@@ -55,7 +55,7 @@ class PostgresServer:
     """The configuration file that takes precedence."""
 
     def __init__(self, *, is_durable: bool = False) -> None:
-        from coopnode.storage.postgres.database import PostgresDatabase  # import before tests patch `Database`
+        from coopnode.modules.hub.postgres.database import PostgresDatabase  # import before tests patch `Database`
 
         self._database_class = PostgresDatabase
         self._schemas: list[str] = []
@@ -140,7 +140,7 @@ class PostgresServer:
 
     def execute(self, statement: str) -> None:
         """Execute a statement as the superuser."""
-        from coopnode.storage.postgres import connect, dsn
+        from coopnode.modules.hub.postgres import connect, dsn
 
         connection = connect.connect_to_server(dsn.parse_dsn(self._base_url))
         connection.execute_script(f"SET client_min_messages = error; {statement}")

@@ -14,10 +14,11 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from coopnode.storage import Database, transfer
+from coopnode.modules.hub.postgres import transfer
+from coopnode.modules.hub.postgres.database import PostgresDatabase
+from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, get_table_layouts
+from coopnode.storage import Database
 from coopnode.storage.migrations import MIGRATIONS
-from coopnode.storage.postgres.database import PostgresDatabase
-from coopnode.storage.postgres.dialect import GAPLESS_SEQ_TABLE, get_table_layouts
 from tests.support import postgres
 
 open_databases: list[RedirectedDatabase] = []

@@ -8,20 +8,20 @@ from dataclasses import replace
 from msgspec import Struct
 
 from coopnode.accounts.buyers import order_history, saved_details
-from coopnode.accounts.companies import users as company_users
-from coopnode.accounts.standing_orders.operations import list_standing_orders
-from coopnode.accounts.standing_orders.rpc_schemas import ListStandingOrders, StandingOrderView
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.modules.companies import users as company_users
+from coopnode.modules.companies.company_users import leave_companies
+from coopnode.modules.shopping import models as shopping_models
+from coopnode.modules.standing_orders.operations import list_standing_orders
+from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders, StandingOrderView
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
-from coopnode.sales.orders.company_users import leave_companies
 from coopnode.sales.schemas import PostalAddress
-from coopnode.shopping import models as shopping_models
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.storage.tables.orders import OrderRow

@@ -5,11 +5,11 @@ from __future__ import annotations
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.shopping import models as shopping_models
+from coopnode.modules.shopping.tables import ShoppingListRow
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
-from coopnode.shopping import models as shopping_models
 from coopnode.storage import Transaction
-from coopnode.storage.tables.shopping import ShoppingListRow
 
 MAX_ADDRESSES, MAX_COMPANY_SITES, MAX_LISTS = 10, 200, 30
 MAX_SHARED_LISTS = 200

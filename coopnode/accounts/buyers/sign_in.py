@@ -10,11 +10,11 @@ import hashlib
 import hmac
 from dataclasses import dataclass, replace
 
-from coopnode.accounts.companies.users import CompanyAccess, find_access
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
+from coopnode.modules.companies.users import CompanyAccess, find_access
 from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose

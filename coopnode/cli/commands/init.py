@@ -134,7 +134,7 @@ def print_recovery_key(key: str, sheet: Path | None = None) -> None:
 def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *, as_json: bool) -> None:
     """Import an exported node. Options from the command line override the archived settings."""
     from coopnode.common import config as config_module
-    from coopnode.node.hosting import archive as hosting_archive
+    from coopnode.node.archives import archive as hosting_archive
 
     hosting_archive.import_node(archive, code or str(click.prompt("Archive code", err=True)), data_dir)
     click_context = click.get_current_context()

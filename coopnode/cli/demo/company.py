@@ -12,9 +12,9 @@ from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
 from coopnode.cli.demo.mail_server import DemoMailServer
 from coopnode.cli.demo.processes import DemoFailedError, DemoNode
+from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
+from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.protocol.orders.price_lines import PriceLine
-from coopnode.sales.customers.rpc_schemas import SetCustomerTerms
-from coopnode.sales.price_lists.rpc_schemas import ImportPriceList
 
 COMPANY_NAME, COMPANY_PATH = "Valley School Canteen", "/account/company"
 REQUESTER, APPROVER = "requester@canteen.example", "approver@canteen.example"

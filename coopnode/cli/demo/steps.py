@@ -17,7 +17,6 @@ from urllib.parse import quote
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.search import print_listings
-from coopnode.cli.commands.shopping import print_plan
 from coopnode.cli.demo import company
 from coopnode.cli.demo.business import set_up_business
 from coopnode.cli.demo.illustrations import render_common_illustrations
@@ -46,13 +45,14 @@ from coopnode.governance.rpc_schemas import (
     SetPolicyEffect,
 )
 from coopnode.inventory.importers.runner import ImportOptions, run_import
+from coopnode.modules.shopping.cli import print_plan
+from coopnode.modules.shopping.rpc_schemas import PlanShoppingTrip
+from coopnode.modules.shopping.schemas import ListOfferSchema
+from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
+from coopnode.modules.trade_accounts.rpc_schemas import ListCustomers
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.node.setup.new_node import create_node
 from coopnode.protocol.durations import DAY_MS
-from coopnode.sales.customers.rpc_schemas import ListCustomers
-from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
-from coopnode.shopping.rpc_schemas import PlanShoppingTrip
-from coopnode.shopping.schemas import ListOfferSchema
 
 COOP_NAME = "Valley Traders"
 STEP_TIMEOUT_S = 60.0

@@ -11,9 +11,10 @@ from dataclasses import dataclass
 from pathlib import PurePath
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory.exporters import dfc, google_merchant, native_csv, ndjson, ubl
+from coopnode.inventory.exporters import native_csv, ndjson
 from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.models import ImportedListing
+from coopnode.modules.formats.exporters import dfc, google_merchant, ubl
 
 __all__ = ["FORMATS", "ExportFormat", "ExportSeller", "select_export_format"]
 

@@ -228,7 +228,7 @@ class ImportPlanner:
             yield key, value
 
     def _find_zone(self) -> tzinfo | None:
-        from coopnode.shopping.opening_hours import get_time_zone  # loads a large library
+        from coopnode.common.opening_hours import get_time_zone  # loads a large library
 
         profile = own_records.get_own_record(self._tx, self._context, PROFILE, PROFILE_KEY)
         place = None if profile is None else unpack(profile).get("place")

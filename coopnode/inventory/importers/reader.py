@@ -16,29 +16,7 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import MappingLookup, MappingReason, suggest_mapping
 from coopnode.inventory.importers.file_type import ImportSource, estimate_row_count, open_source
-from coopnode.inventory.importers.formats import (
-    bmecat,
-    bnn,
-    cii,
-    datanorm,
-    dfc,
-    etsy,
-    foodcoopshop,
-    foodsoft,
-    google_merchant,
-    magento,
-    native_csv,
-    ndjson,
-    odoo,
-    open_food_network,
-    prestashop,
-    pricat,
-    shopify,
-    square,
-    ubl,
-    wix,
-    woocommerce,
-)
+from coopnode.inventory.importers.formats import native_csv, ndjson
 from coopnode.inventory.importers.models import (
     BadRow,
     ImportedListing,
@@ -53,6 +31,27 @@ from coopnode.inventory.importers.models import (
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
+from coopnode.modules.formats.importers import (
+    bmecat,
+    bnn,
+    cii,
+    datanorm,
+    dfc,
+    etsy,
+    foodcoopshop,
+    foodsoft,
+    google_merchant,
+    magento,
+    odoo,
+    open_food_network,
+    prestashop,
+    pricat,
+    shopify,
+    square,
+    ubl,
+    wix,
+    woocommerce,
+)
 
 __all__ = [
     "FORMATS",

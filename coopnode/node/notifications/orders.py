@@ -6,25 +6,21 @@ order. The exception is a guest's order confirmation. Goal room notifications ar
 
 from __future__ import annotations
 
-from coopnode.accounts.standing_orders.models import NOTIFICATION_SIDE as STANDING_ORDER_SIDE
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.node.notifications import (
-    goal_rooms,
-    guest_email,
-    moderation,
-    order_confirmation,
-    standing_orders,
-    trade_accounts,
-    withdrawals,
-)
+from coopnode.modules.goal_rooms import emails as goal_rooms
+from coopnode.modules.standing_orders import emails as standing_orders
+from coopnode.modules.standing_orders.models import NOTIFICATION_SIDE as STANDING_ORDER_SIDE
+from coopnode.modules.storefronts import licenses
+from coopnode.modules.trade_accounts import emails as trade_accounts
+from coopnode.modules.trade_accounts.notifications import CUSTOMER_SCOPE, SELLER_SCOPE
+from coopnode.node.notifications import guest_email, moderation, order_confirmation, withdrawals
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.customers.notifications import CUSTOMER_SCOPE, SELLER_SCOPE
 from coopnode.sales.guests import email_limits
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.sales.guests.email_limits import EmailTopic
@@ -32,7 +28,6 @@ from coopnode.sales.legal.withdrawals import LINK_EVENT, RECEIPT_EVENT_PREFIX
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
-from coopnode.sales.storefronts import licenses
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow

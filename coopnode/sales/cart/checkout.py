@@ -22,6 +22,8 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.modules.companies import company_keys
+from coopnode.modules.companies.tables import CompanyRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
@@ -31,7 +33,7 @@ from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.sales.guests import blocklist, email_consent
 from coopnode.sales.legal import withdrawals
-from coopnode.sales.orders import buyer_automation, company_keys, loading
+from coopnode.sales.orders import buyer_automation, loading
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
@@ -44,7 +46,6 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.payments.methods import list_announced_methods
 from coopnode.sales.payments.status import PREPAID_KINDS, get_link_request, get_payment_kind
 from coopnode.storage import Transaction
-from coopnode.storage.tables.companies import CompanyRow
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 

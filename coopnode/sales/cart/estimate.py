@@ -16,6 +16,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.catalog.records import DIGITAL
@@ -38,7 +39,6 @@ from coopnode.sales.payments.schemas import PaymentOptionSchema
 from coopnode.sales.schemas import CartLineSchema, DeliveryDaysSchema, SellerCartSchema
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
-from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 RecordBody = Mapping[str, Any]
 

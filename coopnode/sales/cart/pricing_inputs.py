@@ -15,6 +15,7 @@ from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.common.errors import NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer, DiscountRule
@@ -25,7 +26,6 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
-from coopnode.sales.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.sales.taxes.table import TAX_RATE_KIND, TaxTable
 from coopnode.storage import Transaction
 

@@ -25,10 +25,10 @@ from coopnode.core.context import NodeContext
 from coopnode.inventory.importers import archives, fields
 from coopnode.inventory.importers.cell_escaping import unescape_formula
 from coopnode.inventory.importers.tables import MAX_HEADER_ROW, RawRow, UnreadableFileError
+from coopnode.modules.trade_accounts.price_lists import contracts, files
 from coopnode.p2p.remote_catalogs import is_valid_sku
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.models import MAX_CART_ITEMS, CartItem, validate_item_quantity
-from coopnode.sales.price_lists import contracts, files
 from coopnode.storage import Transaction
 
 MAX_CHOICES = 20

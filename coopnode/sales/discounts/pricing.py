@@ -16,11 +16,11 @@ from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountedPrice, DiscountRule
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.storage import Transaction
 
 _SellerRules = tuple[Sequence[DiscountRule], DiscountBuyer, CustomerContract]

@@ -9,6 +9,7 @@ import hashlib
 
 import msgspec
 
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
@@ -16,7 +17,6 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.guests.rpc_schemas import BlockedBuyer
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
-from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 _META_KEY = "blocked_buyers"
 _PHONE_DIGITS = 9

@@ -12,13 +12,13 @@ from decimal import Decimal
 from coopnode.common.i18n import to_datetime
 from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
+from coopnode.modules.trade_accounts.tables import CreditEntryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
 from coopnode.sales.invoices import archive, collective
 from coopnode.sales.invoices.models import DocumentTax
 from coopnode.sales.payments.status import PREPAID_CREDIT
-from coopnode.storage.tables.trade_accounts import CreditEntryRow
 
 COLUMNS = (
     *("date", "type", "number", "invoice", "order", "party", "party_vat_id", "country", "due", "currency"),

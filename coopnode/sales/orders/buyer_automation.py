@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.pickup_routes import route_tracking
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.errors import ProtocolError
@@ -31,7 +32,7 @@ from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import customers
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.payments import methods as payment_methods
-from coopnode.sales.shipping import delivery_days, route_tracking
+from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.orders import PriceLimitRow
 
 PRICE_LIMIT_TTL_MS = 7 * 24 * 3600 * 1000

@@ -13,12 +13,12 @@ from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
+from coopnode.modules.trade_accounts.views import get_customer_name
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.customers.views import get_customer_name
 from coopnode.sales.invoices import accounting_export
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.sales.orders.rpc_schemas import (

@@ -11,13 +11,14 @@ from typing import Any
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money, format_number
+from coopnode.modules.group_buys.labels import AUTOMATIC_MESSAGES
+from coopnode.modules.pickup_routes import route_tracking
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.amendments.views import translate_reason
-from coopnode.sales.group_buys.labels import AUTOMATIC_MESSAGES
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.orders.notifications import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.orders.quotes import (
@@ -29,7 +30,6 @@ from coopnode.sales.orders.quotes import (
     SOLD_OUT,
     UNKNOWN_SKU,
 )
-from coopnode.sales.shipping import route_tracking
 from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 
 _ = i18n._

@@ -9,6 +9,13 @@ import logging
 from collections.abc import Callable
 
 from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.modules.companies import notifications as company_emails
+from coopnode.modules.group_buys import labels as group_buy_labels
+from coopnode.modules.group_buys import queries as group_buy_queries
+from coopnode.modules.group_buys import service as group_buy_service
+from coopnode.modules.pickup_routes import route_tracking
+from coopnode.modules.storefronts import commissions
+from coopnode.modules.trade_accounts import balances
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -20,17 +27,11 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
 from coopnode.sales.amendments.drafts import REPRICED_MESSAGE
 from coopnode.sales.cart import guest_retention
-from coopnode.sales.customers import balances
-from coopnode.sales.group_buys import labels as group_buy_labels
-from coopnode.sales.group_buys import queries as group_buy_queries
-from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.guests import expiry, limits
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import (
     buyer_automation,
-    commissions,
-    company_emails,
     integration_events,
     loading,
     notifications,
@@ -41,7 +42,7 @@ from coopnode.sales.orders import (
 from coopnode.sales.orders.loading import load_customer as load_customer
 from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
 from coopnode.sales.payments import status as payment_status
-from coopnode.sales.shipping import delivery_days, route_tracking
+from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 

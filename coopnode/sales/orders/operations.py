@@ -16,6 +16,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
+from coopnode.modules.group_buys import participation
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -26,7 +27,6 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import require_orderable
-from coopnode.sales.group_buys import participation
 from coopnode.sales.invoices import archive, issuing
 from coopnode.sales.invoices.rpc_schemas import BillingDetails
 from coopnode.sales.orders import buyer_automation, handlers, seller_automation, views

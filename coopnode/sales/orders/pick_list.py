@@ -5,6 +5,7 @@ from __future__ import annotations
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
+from coopnode.modules.pickup_routes.route_tracking import is_route
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.totals import is_deposit
@@ -20,7 +21,6 @@ from coopnode.sales.orders.rpc_schemas import (
     RouteDeliveryList,
 )
 from coopnode.sales.shipping.delivery_days import get_delivery_day
-from coopnode.sales.shipping.route_tracking import is_route
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from coopnode.modules.trade_accounts import accounts
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.customers import accounts
 from coopnode.sales.orders import loading, offers, tax_exemptions
 from coopnode.sales.orders.quotes import AvailabilityLookup, QuoteDraft, apply_destination_rates, compute_quote
 

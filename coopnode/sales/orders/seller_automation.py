@@ -11,6 +11,13 @@ from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
+from coopnode.modules.group_buys import queries as group_buy_queries
+from coopnode.modules.group_buys import service as group_buy_service
+from coopnode.modules.pickup_routes import route_tracking
+from coopnode.modules.pickup_routes import service as pickup_routes
+from coopnode.modules.storefronts import commissions
+from coopnode.modules.stripe import account as stripe_account
+from coopnode.modules.trade_accounts import accounts, balances
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -23,21 +30,18 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.sales.amendments import repricing
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.customers import accounts, balances
-from coopnode.sales.group_buys import queries as group_buy_queries
-from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.guests import blocklist, expiry, limits
 from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.invoices import issuing
 from coopnode.sales.legal import texts as legal_texts
-from coopnode.sales.orders import commissions, customers, loading, notifications, offers, pricing, reservations
+from coopnode.sales.orders import customers, loading, notifications, offers, pricing, reservations
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
     SOLD_OUT,
 )
-from coopnode.sales.payments import details_email, stripe_account
+from coopnode.sales.payments import details_email
 from coopnode.sales.payments import methods as payment_methods
-from coopnode.sales.shipping import delivery_days, pickup_routes, route_tracking
+from coopnode.sales.shipping import delivery_days
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
 MAX_QUOTES_PER_ORDER = 50

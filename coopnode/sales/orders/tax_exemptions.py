@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
@@ -21,7 +22,6 @@ from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields
 from coopnode.storage import Transaction
-from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 CROSS_BORDER_CATEGORIES = {"goods": TaxCategory.INTRA_COMMUNITY.value, "services": TaxCategory.REVERSE_CHARGE.value}
 """Tax category by the seller's cross-border setting."""

@@ -11,6 +11,9 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.common.money import format_minor
+from coopnode.modules.pickup_routes import route_tracking
+from coopnode.modules.pickup_routes import service as pickup_routes
+from coopnode.modules.stripe import account as stripe_account
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -52,11 +55,10 @@ from coopnode.sales.orders.rpc_schemas import (
     TaxRateTotal,
 )
 from coopnode.sales.orders.tax_exemptions import has_tax_added
-from coopnode.sales.payments import stripe_account
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.payments.status import mark_overdue
 from coopnode.sales.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
-from coopnode.sales.shipping import delivery_days, pickup_routes, route_tracking
+from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import OutboxEntry
 from coopnode.storage.tables.orders import OrderRow

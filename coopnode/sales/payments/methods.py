@@ -20,6 +20,8 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
+from coopnode.modules.trade_accounts import accounts
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
@@ -29,14 +31,12 @@ from coopnode.protocol.orders.events import PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import EventBody, OrderState
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.customers import accounts
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.payments import references
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.sales.payments.status import ON_ACCOUNT, PREPAID_KINDS, is_through_other_site
 from coopnode.storage import Transaction
-from coopnode.storage.tables.trade_accounts import TradeAccountRow
 
 POLICY_KIND = "payment"
 DEFAULT_METHODS = tuple(

@@ -10,11 +10,12 @@ from coopnode.common.money import format_money
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
+from coopnode.modules.stripe import account as stripe_account
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.operations import check_version, find_order
-from coopnode.sales.payments import methods, recording, stripe_account
+from coopnode.sales.payments import methods, recording
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
     ListPaymentMethods,

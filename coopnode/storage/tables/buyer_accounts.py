@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 
-from coopnode.storage.tables.shopping import ShoppingListRow
+from coopnode.modules.shopping.tables import ShoppingListRow
 
 
 class BuyerAccountTable:

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
 
+from coopnode.storage.trie.prefetch import RecordPrefetcher
 from coopnode.protocol.catalog import records, trie
 from coopnode.protocol.catalog.chunks import CatalogDelta
 from coopnode.protocol.catalog.head import StreamId
@@ -22,7 +23,6 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
-from coopnode.storage.postgres.prefetch import RecordPrefetcher
 from coopnode.storage.trie.chunk_cache import ChunkCache
 from coopnode.storage.trie.chunk_rows import HashedEdit
 from coopnode.storage.trie.collections import CollectionChanges, CollectionStore

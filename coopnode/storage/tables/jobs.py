@@ -8,7 +8,7 @@ from dataclasses import dataclass, fields
 from enum import StrEnum
 
 from coopnode.common.i18n import Message
-from coopnode.storage.tables.feeds import decode_error, encode_error
+from coopnode.modules.feeds.tables import decode_error, encode_error
 
 MIN_ATTEMPTS_TO_WARN = 3
 

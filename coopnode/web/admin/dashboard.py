@@ -10,26 +10,26 @@ from coopnode.accounts.permissions import Permission
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.goal_rooms import operations as room_operations
-from coopnode.goal_rooms import rfq_responses
-from coopnode.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.views import GovernanceView
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.moderation import decisions
+from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
+from coopnode.modules.rfqs import responses as rfq_responses
+from coopnode.modules.storefronts.licenses import list_licenses
+from coopnode.modules.storefronts.rpc_schemas import ListLicenses
+from coopnode.modules.trade_accounts import views as customer_views
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import GetStatus
-from coopnode.sales.customers import views as customer_views
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import (
     GetSalesSummary,
     ListOrders,
 )
-from coopnode.sales.storefronts.licenses import list_licenses
-from coopnode.sales.storefronts.rpc_schemas import ListLicenses
 from coopnode.storage import Transaction
 from coopnode.web.admin import joining, lists, onboarding
 from coopnode.web.admin.auth import AdminAuth

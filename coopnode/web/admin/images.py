@@ -16,8 +16,8 @@ from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.core import own_records
+from coopnode.modules.storefronts.rpc_schemas import ListStorefronts, SetStorefront
 from coopnode.node.runtime import NodeRuntime
-from coopnode.sales.storefronts.rpc_schemas import ListStorefronts, SetStorefront
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other

@@ -11,7 +11,7 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.runtime import NodeRuntime
-from coopnode.shopping import opening_hours
+from coopnode.common import opening_hours
 from coopnode.web.admin.auth import Form
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other

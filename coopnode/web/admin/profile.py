@@ -14,11 +14,11 @@ from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
-from coopnode.goal_rooms import testimonial_operations
-from coopnode.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial
+from coopnode.modules.goal_rooms import testimonial_operations
+from coopnode.modules.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
 from coopnode.node.runtime import NodeRuntime
-from coopnode.shopping import opening_hours
+from coopnode.common import opening_hours
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader

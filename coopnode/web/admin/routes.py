@@ -10,25 +10,34 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache
+from coopnode.modules.bank import admin as bank
+from coopnode.modules.bank.direct_debits import admin as direct_debits
+from coopnode.modules.feeds import admin as feeds
+from coopnode.modules.goal_rooms import admin as goal_rooms
+from coopnode.modules.group_buys import admin as group_buys
+from coopnode.modules.guides import admin as guide_page_editor
+from coopnode.modules.guides.brands import admin as brands
+from coopnode.modules.hosting import admin as tenants
+from coopnode.modules.pickup_routes import admin as pickup_routes
+from coopnode.modules.rfqs import admin as rfqs
+from coopnode.modules.shopping import admin as shopping_admin
+from coopnode.modules.shopping.reorder import admin as reorder
+from coopnode.modules.shopping.service import ShoppingService
+from coopnode.modules.standing_orders import admin as standing_orders
+from coopnode.modules.storefronts import admin as storefronts
+from coopnode.modules.trade_accounts import admin as customers
+from coopnode.modules.trade_accounts.price_lists import admin as price_lists
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin import (
     account,
     amendments,
-    bank,
     branding,
-    brands,
     categories,
-    customers,
     dashboard,
     delivery_days,
-    direct_debits,
     discounts,
-    feeds,
-    goal_rooms,
     governance,
-    group_buys,
     guests,
-    guide_page_editor,
     images,
     integrations,
     inventory,
@@ -48,29 +57,20 @@ from coopnode.web.admin import (
     orders,
     payments,
     peers,
-    pickup_routes,
     places,
-    price_lists,
     procedure,
     product_editor,
     profile,
-    reorder,
-    rfqs,
     settings,
     shipping,
-    standing_orders,
-    storefronts,
     succession,
     taxes,
     tenant_export,
-    tenants,
     treasury,
     treasury_statements,
     users,
 )
-from coopnode.web.admin import shopping as shopping_admin
 from coopnode.web.admin.auth import AdminAuth
-from coopnode.web.services.shopping import ShoppingService
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> Iterator[web.RouteDef]:

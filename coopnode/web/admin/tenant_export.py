@@ -12,7 +12,7 @@ from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NotFoundError
-from coopnode.node.hosting import archive_encryption
+from coopnode.node.archives import archive_encryption
 from coopnode.web.admin.auth import AdminAuth, Form
 
 MOVE_PATH = "/admin/move"

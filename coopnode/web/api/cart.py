@@ -14,6 +14,8 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import parse_member_id
+from coopnode.modules.shopping.api import no_store_json_response, parse_location
+from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
@@ -21,7 +23,6 @@ from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.legal.schemas import LegalTextsResponse
 from coopnode.sales.legal.texts import load_texts
-from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.sales.schemas import (
     BuyerOrderSchema,
     CartEstimateRequest,
@@ -34,7 +35,6 @@ from coopnode.sales.schemas import (
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
-from coopnode.web.api.shopping import no_store_json_response, parse_location
 from coopnode.web.services.checkout import (
     CheckoutService,
     build_destination,

@@ -44,9 +44,9 @@ from coopnode.web.services import listing_lookup
 from coopnode.web.services.proofs import ProofService
 
 with lazy_imports():
-    from coopnode.goal_rooms import testimonials
-    from coopnode.shopping import rfqs as shopping_rfqs
-    from coopnode.shopping import views as shopping_views
+    from coopnode.modules.goal_rooms import testimonials
+    from coopnode.modules.rfqs import records as shopping_rfqs
+    from coopnode.modules.shopping import views as shopping_views
     from coopnode.web.api import openapi
     from coopnode.web.shop import json_ld
 

@@ -25,12 +25,12 @@ from coopnode.common.schemas import (
     PaginationRequest,
     describe_field,
 )
-from coopnode.goal_rooms import schemas as room_schemas
 from coopnode.governance import schemas as governance_schemas
+from coopnode.modules.goal_rooms import schemas as room_schemas
+from coopnode.modules.shopping import schemas as shopping_schemas
+from coopnode.modules.storefronts import schemas as storefront_schemas
 from coopnode.sales import schemas as sales_schemas
 from coopnode.sales.legal import schemas as legal_schemas
-from coopnode.sales.storefronts import schemas as storefront_schemas
-from coopnode.shopping import schemas as shopping_schemas
 
 JSON, MSGPACK, CALENDAR = "application/json", "application/msgpack", "text/calendar"
 JSON_LD, XML = "application/ld+json", "application/xml"

@@ -13,12 +13,12 @@ from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core.post_commit import PostCommit
-from coopnode.inventory.feeds import credentials, webhooks
-from coopnode.inventory.feeds import models as feed_models
+from coopnode.modules.feeds import credentials, webhooks
+from coopnode.modules.feeds import models as feed_models
+from coopnode.modules.stripe import account as stripe_account
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.payments import stripe_account
 from coopnode.storage import Transaction
 from coopnode.web.request_bodies import (
     MAX_BODY_BYTES,
@@ -84,6 +84,6 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
 
 
 def _verify_stripe_event(body: bytes, signature: str, secret: str) -> str | None:
-    from coopnode.sales.payments import stripe_gateway  # slow to import, and optional
+    from coopnode.modules.stripe import gateway as stripe_gateway
 
     return stripe_gateway.verify_webhook(body, signature, secret)

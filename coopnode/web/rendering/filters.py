@@ -26,15 +26,16 @@ from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import PolicyParameterSchema
+from coopnode.modules.shopping import labels as shopping_labels
+from coopnode.modules.shopping import trip_export
+from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
 from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.shipping.delivered_price import estimate_delivered_price
-from coopnode.shopping import labels as shopping_labels
-from coopnode.shopping import opening_hours, trip_export
-from coopnode.shopping.trip_itinerary import ShoppingTrip
+from coopnode.common import opening_hours
 
 _ = i18n._
 ngettext = i18n.ngettext

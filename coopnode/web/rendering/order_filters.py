@@ -14,6 +14,8 @@ from markupsafe import Markup
 
 from coopnode.common import i18n, units
 from coopnode.common.money import format_number
+from coopnode.modules.shopping.match_models import LineMatch, SellerOffer
+from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.invoices import bank_details
@@ -23,11 +25,9 @@ from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
 from coopnode.sales.schemas import ShipmentSchema
-from coopnode.shopping.match_models import LineMatch, SellerOffer
-from coopnode.shopping.trip_itinerary import ShoppingTrip
 
 if TYPE_CHECKING:
-    from coopnode.accounts.companies.spend import CompanyOrder
+    from coopnode.modules.companies.spend import CompanyOrder
 
 _ = i18n._
 ngettext = i18n.ngettext

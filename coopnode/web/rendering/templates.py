@@ -28,27 +28,20 @@ from coopnode.common.i18n import get_weekday_names
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
-from coopnode.integrations.punchout import connections as punchout
+from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.goal_rooms import filters as goal_room_filters
+from coopnode.modules.punchout import connections as punchout
+from coopnode.modules.storefronts import frame as storefront_frame
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.storage import Transaction
-from coopnode.storage.tables.companies import CompanyRow
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import sponsors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering import (
-    colors,
-    filters,
-    goal_room_filters,
-    governance_filters,
-    order_filters,
-    result_lists,
-    storefront_frame,
-    treasury_filters,
-)
+from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.shop import json_ld
 

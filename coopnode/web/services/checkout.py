@@ -13,31 +13,32 @@ from typing import Any
 
 from aiohttp import web
 
-from coopnode.accounts.companies import purchases
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.post_commit import PostCommit
+from coopnode.modules.companies import purchases
+from coopnode.modules.companies.tables import PurchaseStatus
+from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.modules.pickup_routes import consolidation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.bank import pain, transfers
+from coopnode.sales.payments import pain
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft, list_checkout_orders
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.payments import transfers
 from coopnode.sales.schemas import (
     CartEstimateResponse,
     SellerOrderInput,
     TransferFileRequest,
 )
-from coopnode.sales.shipping import consolidation
 from coopnode.storage import Transaction
-from coopnode.storage.tables.companies import PurchaseStatus
-from coopnode.storage.tables.goal_rooms import RoomGuestRow
 from coopnode.web.middleware.rate_limit import ClientRateLimiter
 from coopnode.web.services.guest_quota import GuestQuota
 

@@ -11,8 +11,8 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 
 with lazy_imports():
+    from coopnode.modules.shopping import service as shopping_service
     from coopnode.web.services import checkout as checkout_service
-    from coopnode.web.services import shopping as shopping_service
 
 
 class WebServices:

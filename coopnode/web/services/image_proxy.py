@@ -28,15 +28,17 @@ from coopnode.common.image_processing import (
 )
 from coopnode.core import own_records
 from coopnode.core.rpc import parse_member_id
-from coopnode.governance import brands, guide_markup, guide_pages
-from coopnode.node.hosting.tenants import TenantRegistry
+from coopnode.governance import guide_markup
+from coopnode.modules.guides import operations as guide_pages
+from coopnode.modules.guides.brands import operations as brands
+from coopnode.modules.hosting.tenants import TenantRegistry
+from coopnode.modules.storefronts import views as storefront_views
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.durations import DAY_S, HOUR_S
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.api import catalog

@@ -15,23 +15,23 @@ from coopnode.common.money import parse_quantity_input
 from coopnode.common.regions import list_countries, parse_country
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
+from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.storefronts.frame import get_referral
+from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import large_carts
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart
-from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.sales.schemas import (
     SellerCartSchema,
 )
-from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
-from coopnode.web.rendering.storefront_frame import get_referral
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
     parse_form,

@@ -27,17 +27,17 @@ from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
-from coopnode.governance import brands
+from coopnode.modules.guides.brands import operations as brands
+from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.storefronts.frame import get_referral
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.discounts.pricing import include_contract_offers
-from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
 from coopnode.web.rendering.filters import get_gross_price_minor, get_image_path
-from coopnode.web.rendering.storefront_frame import get_referral
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services.locations import look_up_location

@@ -17,10 +17,7 @@ from yarl import URL
 
 from coopnode.accounts.buyers import saved_details
 from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.accounts.companies.purchases import ORDERS_PATH
 from coopnode.accounts.permissions import Permission
-from coopnode.accounts.standing_orders import operations as standing_orders
-from coopnode.accounts.standing_orders.rpc_schemas import CreateStandingOrder
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -29,6 +26,14 @@ from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
+from coopnode.modules.companies.account_pages import checkout as company_checkout
+from coopnode.modules.companies.purchases import ORDERS_PATH
+from coopnode.modules.punchout.shop import TRANSFER_PATH
+from coopnode.modules.standing_orders import operations as standing_orders
+from coopnode.modules.standing_orders.forms import parse_number
+from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder
+from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.sales import addresses
@@ -38,8 +43,6 @@ from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
-from coopnode.sales.payments.stripe_account import RETURN_PATH
-from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors
@@ -60,7 +63,6 @@ from coopnode.web.request_bodies import (
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop import checkout_form
-from coopnode.web.shop.account.company import checkout as company_checkout
 from coopnode.web.shop.account.saved_pages import get_checkout_defaults
 from coopnode.web.shop.account.session import BuyerAuth
 from coopnode.web.shop.cart import (
@@ -72,8 +74,6 @@ from coopnode.web.shop.cart import (
     save_cart,
 )
 from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
-from coopnode.web.shop.punchout import TRANSFER_PATH
-from coopnode.web.shop.standing_order_forms import parse_number
 
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
 

@@ -13,8 +13,8 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.goal_rooms import guest_links
 from coopnode.moderation import reports
+from coopnode.modules.goal_rooms import guest_links
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailLinkPurpose, EmailSubscription

@@ -11,9 +11,9 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.goal_rooms import testimonials
+from coopnode.modules.goal_rooms import testimonials
+from coopnode.modules.storefronts import views as storefront_views
 from coopnode.node.runtime import NodeRuntime
-from coopnode.sales.storefronts import views as storefront_views
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
 from coopnode.web.rendering import maps

@@ -14,9 +14,7 @@ from typing import Any
 from aiohttp import web
 
 from coopnode.accounts import audit
-from coopnode.accounts.companies import purchases
 from coopnode.accounts.permissions import Permission
-from coopnode.accounts.standing_orders.models import is_repeated
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -24,6 +22,10 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
+from coopnode.modules.companies import purchases
+from coopnode.modules.standing_orders.models import is_repeated
+from coopnode.modules.storefronts.frame import get_referral
+from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import RejectionReason
@@ -32,7 +34,6 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import order_file
-from coopnode.sales.payments.stripe_account import RETURN_PATH
 from coopnode.sales.schemas import TransferFileRequest
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
@@ -40,7 +41,6 @@ from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.web.admin.auth import AdminAuth, read_form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.storefront_frame import get_referral
 from coopnode.web.rendering.templates import get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,

@@ -9,31 +9,31 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
+from coopnode.modules.goal_rooms import shop as goal_rooms
+from coopnode.modules.guides import shop as guide_pages
+from coopnode.modules.punchout import shop as punchout
+from coopnode.modules.shopping.service import ShoppingService
+from coopnode.modules.shopping.shop import lists as shopping_pages
+from coopnode.modules.shopping.shop import trips
+from coopnode.modules.storefronts import shop as storefronts
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import LANGUAGE_COOKIE
 from coopnode.web.rendering.templates import read_static_file
 from coopnode.web.services.checkout import CheckoutService
-from coopnode.web.services.shopping import ShoppingService
 from coopnode.web.shop import (
     cart,
     catalog,
     email_links,
-    goal_rooms,
     governance,
-    guide_pages,
     legal_pages,
     members,
     orders,
-    punchout,
     quick_order,
     reports,
-    storefronts,
-    trips,
     withdrawals,
 )
 from coopnode.web.shop import checkout as checkout_page
-from coopnode.web.shop import shopping as shopping_pages
 from coopnode.web.shop.account import routes as account_routes
 
 STATIC_FILES = {

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coopnode.sales.customers.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit, IssueMonthlyInvoice
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.conformance.einvoices import schematron
 from tests.support.rpc import rpc
-from tests.unit.sales.customers.trade_environment import load_invoice_file, set_terms, ship_orders
+from tests.unit.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
 from tests.unit.sales.order_environment import create_environment
 
 

@@ -31,10 +31,10 @@ from unittest.mock import patch
 from urllib.parse import quote
 
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.modules.shopping.rpc_schemas import AddRfq
 from coopnode.p2p.messaging.send_receive import RECOVERY_GRACE_MS
 from coopnode.protocol.catalog.quota import DEFAULT_QUOTAS, QuotaTier
 from coopnode.sales.orders.rpc_schemas import BuyItems
-from coopnode.shopping.rpc_schemas import AddRfq
 from tests.faults.hostile import member_seeds as seeds
 from tests.faults.hostile.honest_node import HonestNode, NodeStuckError, run_honest_node
 from tests.faults.hostile.member_attacks import DishonestMember

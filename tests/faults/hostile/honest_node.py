@@ -23,11 +23,11 @@ from aiosmtpd.smtp import SMTP, Envelope
 
 from coopnode.core.context import NodeContext
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
+from coopnode.modules.hub.workers.pool import WorkerPool
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.web.app import serve
-from coopnode.web.workers.pool import WorkerPool
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, stock_record
 

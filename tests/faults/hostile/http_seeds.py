@@ -16,8 +16,8 @@ from lxml import html
 
 from coopnode.accounts.buyers import sign_in
 from coopnode.common.schemas import get_query_schemas
+from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.storefronts.rpc_schemas import SetStorefront
 from coopnode.storage import Transaction
 from coopnode.web.api.endpoints import ENDPOINTS
 from coopnode.web.app import create_app

@@ -18,7 +18,8 @@ import msgspec
 from coopnode.catalog import forwarded_searches as searches
 from coopnode.catalog.models import ProductCode, SearchLocation, SearchQuery
 from coopnode.core.context import NodeContext
-from coopnode.goal_rooms.service import load_room
+from coopnode.modules.goal_rooms.service import load_room
+from coopnode.modules.rfqs.records import derive_rfq_key
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
@@ -32,7 +33,6 @@ from coopnode.protocol.messaging.messages import MESSAGE_DOMAIN, DirectMessage, 
 from coopnode.protocol.orders import price_lists
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.p2p import messages
-from coopnode.shopping.rfqs import derive_rfq_key
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 from tests.faults.hostile import member_seeds as seeds

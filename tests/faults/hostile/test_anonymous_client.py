@@ -10,7 +10,7 @@ from aiohttp import web
 
 from tests.faults.hostile.anonymous_client import AttackReport, HostileClient, attack
 from tests.faults.hostile.http_mutations import HttpInput
-from tests.unit.inventory.feeds.harness import serve_http
+from tests.unit.modules.feeds.harness import serve_http
 
 
 async def test_no_anonymous_request_stops_the_node(tmp_path: Path) -> None:

@@ -120,29 +120,29 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/integrations/punchout/connections.py",
+        "coopnode/modules/punchout/connections.py",
         (
             "AddressPolicy(frozenset({AddressKind.PUBLIC}), strict=False)",
             "AddressPolicy(frozenset(AddressKind), strict=False)",
-            "unit/web/shop/test_punchout.py::test_cart_is_transferred_edited_ordered_and_confirmed",
+            "unit/modules/punchout/test_shop.py::test_cart_is_transferred_edited_ordered_and_confirmed",
         ),
         (
             "any(to_prefix(target).startswith(to_prefix(parts)) for parts in registered)",
             "any(registered)",
-            "unit/integrations/test_punchout.py::test_return_url_must_be_below_a_registered_one",
+            "unit/modules/punchout/test_documents.py::test_return_url_must_be_below_a_registered_one",
         ),
         (
             "        if hmac.compare_digest(",
             "        if True or hmac.compare_digest(",
-            "unit/web/shop/test_punchout.py::test_bad_requests_get_a_status_and_a_reason",
+            "unit/modules/punchout/test_shop.py::test_bad_requests_get_a_status_and_a_reason",
         ),
     ),
     *_in_file(
-        "coopnode/treasury/mandates.py",
+        "coopnode/modules/bank/direct_debits/mandates.py",
         (
             "    if any(thread.has_gaps or not thread.state.is_released for",
             "    if any(False for",
-            "unit/treasury/test_direct_debits.py::test_two_treasurers_cannot_debit_the_same_month",
+            "unit/modules/bank/test_direct_debits.py::test_two_treasurers_cannot_debit_the_same_month",
         ),
     ),
     *_in_file(
@@ -154,11 +154,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/sales/price_lists/delivery.py",
+        "coopnode/modules/trade_accounts/price_lists/delivery.py",
         (
             "    if channel.is_complete(head):",
             "    if True:",
-            "unit/sales/price_lists/test_price_lists.py::test_list_is_replaced_only_when_all_parts_have_arrived",
+            "unit/modules/trade_accounts/price_lists/test_price_lists.py::test_list_is_replaced_only_when_all_parts_have_arrived",
         ),
     ),
     *_in_file(
@@ -166,7 +166,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if len(message.recipients) != 1 or all(",
             "    if len(message.recipients) != 1 and all(",
-            "unit/sales/storefronts/test_storefronts.py::test_third_member_cannot_block_a_commission_report",
+            "unit/modules/storefronts/test_storefronts.py::test_third_member_cannot_block_a_commission_report",
         ),
     ),
     *_in_file(
@@ -318,51 +318,51 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/incoming_entry_limits.py",
+        "coopnode/modules/goal_rooms/incoming_entry_limits.py",
         (
             "_get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR",
             "False",
-            "unit/goal_rooms/test_handlers.py::test_entries_with_old_parents_are_rate_limited",
+            "unit/modules/goal_rooms/test_handlers.py::test_entries_with_old_parents_are_rate_limited",
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/key_announcements.py",
+        "coopnode/modules/goal_rooms/key_announcements.py",
         (
             "if not key_number or not mailbox.can_send:",
             "if True:",
-            "unit/goal_rooms/test_key_announcements.py::test_entry_signed_with_rotated_key_is_rejected",
+            "unit/modules/goal_rooms/test_key_announcements.py::test_entry_signed_with_rotated_key_is_rejected",
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/what_if_tables.py",
+        "coopnode/modules/goal_rooms/what_if_tables.py",
         (
             "if self.steps > self._max_steps:",
             "if False:",
-            "unit/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
+            "unit/modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/files.py",
+        "coopnode/modules/goal_rooms/files.py",
         (
             " or not content.startswith(_SIGNATURES.get(extension.lower(), ()))",
             "",
-            "unit/goal_rooms/test_files.py::test_hostile_files_are_rejected",
+            "unit/modules/goal_rooms/test_files.py::test_hostile_files_are_rejected",
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/service.py",
+        "coopnode/modules/goal_rooms/service.py",
         (
             " or change_count >= MAX_MEMBER_CHANGES",
             "",
-            "unit/goal_rooms/test_handlers.py::test_quota_counts_changes_as_well_as_entries",
+            "unit/modules/goal_rooms/test_handlers.py::test_quota_counts_changes_as_well_as_entries",
         ),
     ),
     *_in_file(
-        "coopnode/goal_rooms/views.py",
+        "coopnode/modules/goal_rooms/views.py",
         (
             "steps_left -= steps",
             "pass",
-            "unit/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
+            "unit/modules/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
     ),
     *_in_file(
@@ -374,20 +374,20 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/inventory/feeds/credentials.py",
+        "coopnode/modules/feeds/credentials.py",
         (
             "    return keystore.encrypt_secret(context.keys, text.encode(), _associated_data(feed), "
             "context.env.random_bytes)",
             "    return text.encode()",
-            "unit/inventory/feeds/test_http_client.py::test_credentials_are_encrypted_and_never_shown",
+            "unit/modules/feeds/test_http_client.py::test_credentials_are_encrypted_and_never_shown",
         ),
     ),
     *_in_file(
-        "coopnode/inventory/feeds/file_source.py",
+        "coopnode/modules/feeds/file_source.py",
         (
             "PurePosixPath(unquote(urlsplit(url).path)).name",
             "unquote(urlsplit(url).path)",
-            "unit/inventory/feeds/test_http_client.py::test_download_file_name_has_no_path",
+            "unit/modules/feeds/test_http_client.py::test_download_file_name_has_no_path",
         ),
     ),
     *_in_file(
@@ -395,15 +395,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if not _needs_host(name, value)}",
             "}",
-            "unit/node/hosting/test_restrictions.py::test_imported_settings_count_only_if_the_host_grants_them",
+            "unit/modules/hosting/test_restrictions.py::test_imported_settings_count_only_if_the_host_grants_them",
         ),
     ),
     *_in_file(
-        "coopnode/inventory/feeds/models.py",
+        "coopnode/modules/feeds/models.py",
         (
             "if is_tenant else",
             "if False else",
-            "unit/node/hosting/test_restrictions.py::test_imported_feeds_reach_neither_files_nor_the_private_network",
+            "unit/modules/hosting/test_restrictions.py::test_imported_feeds_reach_neither_files_nor_the_private_network",
         ),
     ),
     *_in_file(
@@ -420,11 +420,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ("depth > MAX_DEPTH or ", "", "unit/web/test_request_bodies.py::test_files_over_a_limit_are_refused"),
     ),
     *_in_file(
-        "coopnode/inventory/feeds/http_client.py",
+        "coopnode/modules/feeds/http_client.py",
         (
             "frozenset(AddressKind) if allow_private and is_same_origin else redirect_kinds",
             "frozenset(AddressKind)",
-            "unit/inventory/feeds/test_http_client.py::test_public_url_cannot_redirect_to_private_network",
+            "unit/modules/feeds/test_http_client.py::test_public_url_cannot_redirect_to_private_network",
         ),
     ),
     *_in_file(
@@ -436,11 +436,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/hosting/archive.py",
+        "coopnode/node/archives/archive.py",
         (
             "(member.name not in allowed_names and",
             '(member.name != "../keys.json" and member.name not in allowed_names and',
-            "unit/node/hosting/test_archive.py::test_unexpected_archive_member_is_rejected",
+            "unit/modules/hosting/test_archive.py::test_unexpected_archive_member_is_rejected",
         ),
     ),
     *_in_file(
@@ -822,7 +822,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
             "        return",
-            "unit/simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
+            "unit/modules/simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
         ),
         (
             "        return 0\n",
@@ -1057,35 +1057,35 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "bool(grants) and not is_revoked and",
             "bool(grants) and",
-            "unit/treasury/test_direct_debits.py::test_revoked_mandate_is_not_used",
+            "unit/modules/bank/test_direct_debits.py::test_revoked_mandate_is_not_used",
         ),
         (
             ' and grants[-1].body["creditor_id"] == request.body["creditor_id"]',
             "",
-            "unit/treasury/test_direct_debits.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
+            "unit/modules/bank/test_direct_debits.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
         ),
     ),
     *_in_file(
-        "coopnode/treasury/mandates.py",
+        "coopnode/modules/bank/direct_debits/mandates.py",
         (
             "from coopnode.treasury import reports\n",
             "from types import SimpleNamespace\n"
             "reports = SimpleNamespace(get_treasurer_terms="
             "lambda _, c: dict.fromkeys(c.roster.members, [(0, 2**50)]))\n",
-            "unit/treasury/test_direct_debits.py::test_request_from_another_member_is_not_shown",
+            "unit/modules/bank/test_direct_debits.py::test_request_from_another_member_is_not_shown",
         ),
         (
             "months[-mandates.MAX_REPORTED_MONTHS :]",
             "[]",
-            "unit/treasury/test_direct_debits.py::test_next_treasurer_learns_what_was_collected",
+            "unit/modules/bank/test_direct_debits.py::test_next_treasurer_learns_what_was_collected",
         ),
     ),
     *_in_file(
-        "coopnode/sales/bank/reader.py",
+        "coopnode/modules/bank/reader.py",
         (
             " and not _CSV_SYNTAX.search(preamble)",
             "",
-            "unit/sales/bank/test_readers.py::test_payer_cannot_plant_a_statement_in_the_remittance_text",
+            "unit/modules/bank/test_readers.py::test_payer_cannot_plant_a_statement_in_the_remittance_text",
         ),
     ),
     *_in_file(
@@ -1101,19 +1101,19 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/sales/customers/accounts.py",
+        "coopnode/modules/trade_accounts/accounts.py",
         (
             " and account.home == get_party_member_id(order.buyer)",
             "",
-            "unit/accounts/companies/test_suppliers.py::test_terms_and_balance_follow_a_move_and_the_old_node_loses_them",
+            "unit/modules/companies/test_suppliers.py::test_terms_and_balance_follow_a_move_and_the_old_node_loses_them",
         ),
     ),
     *_in_file(
-        "coopnode/sales/customers/balances.py",
+        "coopnode/modules/trade_accounts/balances.py",
         (
             " or row.balance_minor > get_available_minor(tx, account)",
             "",
-            "unit/sales/customers/test_accounts.py::test_only_one_of_two_racing_orders_gets_the_last_credit",
+            "unit/modules/trade_accounts/test_accounts.py::test_only_one_of_two_racing_orders_gets_the_last_credit",
         ),
     ),
     *_in_file(
@@ -1130,16 +1130,16 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/sales/customers/moves.py",
+        "coopnode/modules/trade_accounts/moves.py",
         (
             "if key == account.transfer_key:",
             "if True:",
-            "unit/accounts/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
+            "unit/modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
         ),
         (
             "if message.member_id != account.home:",
             "if False:",
-            "unit/accounts/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
+            "unit/modules/companies/test_suppliers.py::test_export_brings_no_terms_and_a_new_key_revokes_it",
         ),
     ),
     *_in_file(
@@ -1264,11 +1264,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/sales/storefronts/addresses.py",
+        "coopnode/modules/storefronts/addresses.py",
         (
             "_MAX_NETLOC_CHARS = 253",
             "_MAX_NETLOC_CHARS = 10**6",
-            "unit/sales/storefronts/test_addresses.py::test_long_host_is_refused_before_it_is_encoded",
+            "unit/modules/storefronts/test_addresses.py::test_long_host_is_refused_before_it_is_encoded",
         ),
     ),
     *_in_file(
@@ -1292,7 +1292,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "not reserve_repeat(tx, context, email.address, content)",
             "False",
-            "unit/accounts/companies/test_suppliers.py::test_seller_cannot_flood_a_companys_inbox",
+            "unit/modules/companies/test_suppliers.py::test_seller_cannot_flood_a_companys_inbox",
         ),
     ),
     *_in_file(
@@ -1364,24 +1364,24 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/accounts/companies/purchases.py",
+        "coopnode/modules/companies/purchases.py",
         (
             "if is_withdrawal != (purchase.requester == access.user.email):",
             "if False:",
-            "unit/accounts/companies/test_purchases.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
+            "unit/modules/companies/test_purchases.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
         ),
         (
             "        if reasons:",
             "        if False:",
-            "unit/accounts/companies/test_purchases.py::test_higher_price_after_approval_needs_another_approval",
+            "unit/modules/companies/test_purchases.py::test_higher_price_after_approval_needs_another_approval",
         ),
     ),
     *_in_file(
-        "coopnode/accounts/companies/transfer.py",
+        "coopnode/modules/companies/transfer.py",
         (
             "    passwords.check_strength(passphrase)",
             "    pass",
-            "unit/accounts/companies/test_transfer.py::test_company_moves_with_its_key_history_and_invoices",
+            "unit/modules/companies/test_transfer.py::test_company_moves_with_its_key_history_and_invoices",
         ),
     ),
     *_in_file(
@@ -1389,7 +1389,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "company_checkout.TOKEN_FIELD in form or ",
             "",
-            "unit/web/shop/test_company_account.py::test_user_removed_in_mid_checkout_orders_nothing",
+            "unit/modules/companies/test_account_pages.py::test_user_removed_in_mid_checkout_orders_nothing",
         ),
     ),
     *_in_file(
@@ -1397,7 +1397,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "tx.companies.get_purchase(order_rows[0].cart_id)",
             "None",
-            "unit/web/shop/test_company_account.py::test_request_is_approved_and_shows_in_the_spend",
+            "unit/modules/companies/test_account_pages.py::test_request_is_approved_and_shows_in_the_spend",
         ),
     ),
     *_in_file(
@@ -1621,15 +1621,19 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/shop/storefronts.py",
-        ("*storefront.embed_origins", '"*"', "unit/web/shop/test_storefronts.py::test_embed_works_only_on_named_sites"),
+        "coopnode/modules/storefronts/shop.py",
+        (
+            "*storefront.embed_origins",
+            '"*"',
+            "unit/modules/storefronts/test_shop.py::test_embed_works_only_on_named_sites",
+        ),
     ),
     *_in_file(
-        "coopnode/node/hosting/management.py",
+        "coopnode/modules/hosting/management.py",
         (
             "other.name != name",
             "False",
-            "unit/web/middleware/test_tenant_proxy.py::test_tenant_gets_only_the_domains_that_its_host_assigns",
+            "unit/modules/hosting/test_middleware.py::test_tenant_gets_only_the_domains_that_its_host_assigns",
         ),
     ),
     *_in_file(
@@ -1766,11 +1770,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/middleware/tenant_proxy.py",
+        "coopnode/modules/hosting/middleware.py",
         (
             "    headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))",
             '    headers.append((hdrs.X_FORWARDED_FOR, request.headers.get("X-Forwarded-For", "")))',
-            "unit/web/middleware/test_tenant_proxy.py::test_untrusted_forwarded_for_is_not_passed_on",
+            "unit/modules/hosting/test_middleware.py::test_untrusted_forwarded_for_is_not_passed_on",
         ),
     ),
     *_in_file(

@@ -11,8 +11,8 @@ import pytest
 from tests.mutation.protocol import __main__
 from tests.mutation.protocol.__main__ import run_mutant
 from tests.mutation.protocol.mutants import MUTANTS, Mutant
-from tests.unit.simulator.quick import SHORT_SCENARIOS
-from tests.unit.simulator.violations.scenario import ALL_SCENARIOS
+from tests.unit.modules.simulator.quick import SHORT_SCENARIOS
+from tests.unit.modules.simulator.violations.scenario import ALL_SCENARIOS
 
 ROOT = Path(__file__).resolve().parents[3]
 SECTIONS = {

@@ -13,8 +13,8 @@ from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.orders import seller_automation
 from tests.support.rpc import rpc
 from tests.unit.cli.runner import NodeCli
+from tests.unit.modules.group_buys.group_buy_environment import GroupBuyEnvironment
 from tests.unit.sales import order_environment
-from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
 from tests.unit.sales.order_environment import OrderEnvironment
 
 

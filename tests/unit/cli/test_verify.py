@@ -18,8 +18,8 @@ from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
-from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record as record_of
-from tests.unit.goal_rooms.testimonial_builders import sign_testimonial
+from tests.unit.modules.goal_rooms.testimonial_builders import make_testimonial_record as record_of
+from tests.unit.modules.goal_rooms.testimonial_builders import sign_testimonial
 from tests.unit.protocol.governance.test_state_proofs import make_chain
 from tests.unit.protocol.offer_cases import OfferCase, offer_cases
 from tests.unit.protocol.orders.test_order_proof import make_accepted_order_messages, make_proof

@@ -19,11 +19,11 @@ from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import BallotCounter
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestPipeline
+from coopnode.modules.group_buys import service as group_buy_service
 from coopnode.p2p.messaging import outbox
 from coopnode.p2p.sync import deltas
 from coopnode.protocol.governance import actions
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.sales.group_buys import service as group_buy_service
 from coopnode.sales.orders import handlers, treasury_reporting
 from coopnode.storage import StorageUnavailableError
 from tests.support.members import InMemoryCoop, sign_contact

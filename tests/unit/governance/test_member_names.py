@@ -13,9 +13,9 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.trading_names import TradingNames
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.governance.proposal_warnings import iter_name_warnings
+from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.sales.storefronts.rpc_schemas import SetStorefront
 from tests.support.members import InMemoryCoop, force_rename, sign_contact
 from tests.support.rpc import rpc
 from tests.unit.protocol.builders import make_coop

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from coopnode.integrations.rpc_schemas import AddApiToken
+from tests.unit.modules.hub.postgres.test_transfer import dump_tables
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
-from tests.unit.storage.test_transfer import dump_tables
 from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import HttpResponse, RunningNode
 

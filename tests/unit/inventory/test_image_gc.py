@@ -16,7 +16,6 @@ from coopnode.inventory.image_gc import collect_unused_images
 from coopnode.protocol.catalog.records import LISTING, STOREFRONT
 from coopnode.protocol.durations import DAY_S
 from coopnode.protocol.encoding import encode
-from coopnode.sales import storefronts  # noqa: F401
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.members import InMemoryCoop

@@ -15,7 +15,7 @@ from coopnode.core import high_water_mark, keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.node import backup
-from coopnode.node.hosting import archive
+from coopnode.node.archives import archive
 from coopnode.node.operations import snapshot_database
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.storage import StorageError, snapshot

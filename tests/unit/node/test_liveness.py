@@ -13,6 +13,7 @@ import pytest
 from coopnode.common import i18n
 from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.modules.hub.workers.pool import WorkerPool
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.notifications import scheduler
@@ -24,7 +25,6 @@ from coopnode.storage import Transaction
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.shutdown import ShutdownController
-from coopnode.web.workers.pool import WorkerPool
 from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
 from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until

@@ -8,9 +8,9 @@ from pathlib import Path
 import aiohttp
 
 from coopnode.common import i18n
+from coopnode.modules.hub.workers.pool import WorkerPool
 from coopnode.node.connectivity.report import get_report
 from coopnode.p2p.cut_off import get_cut_off_since_ms
-from coopnode.web.workers.pool import WorkerPool
 from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.unit.cli.runner import NodeCli

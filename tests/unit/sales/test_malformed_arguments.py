@@ -8,24 +8,24 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.modules.group_buys import operations as group_buy_operations
+from coopnode.modules.pickup_routes import operations as pickup_route_operations
+from coopnode.modules.trade_accounts import operations as customer_operations
+from coopnode.modules.trade_accounts.price_lists import operations as price_list_operations
 from coopnode.node.registry import load_operations
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.amendments import operations as amendment_operations
-from coopnode.sales.customers import operations as customer_operations
 from coopnode.sales.discounts import operations as discount_operations
-from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.legal import operations as legal_operations
 from coopnode.sales.orders import pick_list
 from coopnode.sales.payments import operations as payment_operations
-from coopnode.sales.price_lists import operations as price_list_operations
-from coopnode.sales.shipping import pickup_route_operations
 from coopnode.sales.taxes import operations as tax_operations
 from tests.support.rpc import rpc
+from tests.unit.modules.trade_accounts.trade_environment import set_terms
 from tests.unit.sales import order_environment
-from tests.unit.sales.customers.trade_environment import set_terms
 from tests.unit.sales.order_environment import ADDRESS, CUSTOMER, OrderEnvironment
 
 OPERATIONS = load_operations()

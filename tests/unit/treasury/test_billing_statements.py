@@ -10,6 +10,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
@@ -21,7 +22,6 @@ from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
     SubmitOrderAction,
 )
-from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,

@@ -10,10 +10,10 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
-from coopnode.sales.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,

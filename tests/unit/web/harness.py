@@ -26,7 +26,8 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.node.hosting.supervisor import TenantSupervisor
+from coopnode.modules.hosting.supervisor import TenantSupervisor
+from coopnode.modules.hub.workers.pool import WorkerPool
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
@@ -38,7 +39,6 @@ from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.web.app import create_runner
-from coopnode.web.workers.pool import WorkerPool
 from tests.support.rpc import rpc
 
 Record = tuple[str, bytes, bytes]

@@ -7,20 +7,20 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from coopnode.goal_rooms import testimonials
-from coopnode.goal_rooms.rpc_schemas import PerformRoomAction
 from coopnode.governance.rpc_schemas import CommentOnProposal
+from coopnode.modules.goal_rooms import testimonials
+from coopnode.modules.goal_rooms.rpc_schemas import PerformRoomAction
+from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, SetSection, SetStorefront
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, SetSection, SetStorefront
 from coopnode.web.api.endpoints import ApiEndpoint
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import cast_ballots, open_poll, run_poll
-from tests.unit.goal_rooms.room_environment import create_guest_room
-from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
+from tests.unit.modules.goal_rooms.room_environment import create_guest_room
+from tests.unit.modules.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 from tests.unit.web.harness import MemberNode, RunningNode, listing_record, running_node, stock_record
 
 MEMBER_NAMES = ("anna", "bert", "carl", "dora")

@@ -14,7 +14,7 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.storage import Transaction
 from tests.support.webhooks import WebhookInbox, inbox
 from tests.unit.integrations.shop import ApiShop
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser, member_ids
 from tests.unit.web.harness import RunningNode, running_node, wait_until

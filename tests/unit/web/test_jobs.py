@@ -23,12 +23,12 @@ from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.services import checkout
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.companies.test_account_pages import ADA, DETAILS, PATH
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.buyer_browser import BuyerBrowser, find_path
 from tests.unit.web.harness import RunningNode, running_node, wait_until
 from tests.unit.web.notifications.test_orders import FakeSmtpServer, mail_settings, smtp
-from tests.unit.web.shop.test_company_account import ADA, DETAILS, PATH
 
 __all__ = ["smtp"]
 

@@ -14,7 +14,7 @@ import pytest
 from coopnode.common import logging as logging_module
 from coopnode.web import app
 from coopnode.web.services import checkout
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import new_login_token, submit_login
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node

@@ -24,12 +24,12 @@ from coopnode.core import own_records
 from coopnode.core.publisher import PublisherPhase
 from coopnode.moderation import reports
 from coopnode.moderation.rpc_schemas import GetModerationLog, HideTarget, ListReports, ProposeHold, UnhideTarget
+from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.node.notifications import moderation
 from coopnode.protocol.catalog.records import HIDDEN
 from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
-from coopnode.sales.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.api import endpoints

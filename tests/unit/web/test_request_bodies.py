@@ -15,8 +15,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.text import parse_json
 from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.importers.xml_reader import XmlRecord, open_xml
-from coopnode.sales.bank.csv_reader import CsvLayout
-from coopnode.sales.bank.reader import read_statements
+from coopnode.modules.bank.csv_reader import CsvLayout
+from coopnode.modules.bank.reader import read_statements
 from coopnode.sales.cart import quick_order
 from tests.faults.hostile.anonymous_client import AttackReport, HostileClient
 from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, HttpInput, nest_in_mime

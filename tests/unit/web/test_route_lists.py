@@ -6,11 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from coopnode.modules.hosting import middleware as tenant_proxy
+from coopnode.modules.hub.workers.pool import WORKER_ROUTES
 from coopnode.web.app import create_app
-from coopnode.web.middleware import tenant_proxy
 from coopnode.web.middleware.fair_queue import SEARCH_ROUTES
 from coopnode.web.monitoring.request_metrics import KIND_BY_PATH_PREFIX
-from coopnode.web.workers.pool import WORKER_ROUTES
 
 
 @pytest.fixture(scope="module")

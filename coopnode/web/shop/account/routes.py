@@ -7,12 +7,15 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache
+from coopnode.modules.companies.account_pages import order_pages as company_orders
+from coopnode.modules.companies.account_pages import price_pages as company_prices
+from coopnode.modules.companies.account_pages import settings_pages as company_settings
+from coopnode.modules.companies.account_pages import supplier_pages
+from coopnode.modules.punchout import account_pages as punchout_pages
+from coopnode.modules.rfqs import account_pages as rfq_pages
+from coopnode.modules.standing_orders import account_pages as standing_order_pages
 from coopnode.node.runtime import NodeRuntime
-from coopnode.web.shop.account import order_pages, saved_pages, settings_pages, sign_in_pages, standing_order_pages
-from coopnode.web.shop.account.company import order_pages as company_orders
-from coopnode.web.shop.account.company import price_pages as company_prices
-from coopnode.web.shop.account.company import punchout_pages, rfq_pages, supplier_pages
-from coopnode.web.shop.account.company import settings_pages as company_settings
+from coopnode.web.shop.account import order_pages, saved_pages, settings_pages, sign_in_pages
 from coopnode.web.shop.account.session import BuyerAuth
 
 

@@ -10,18 +10,18 @@ from aiohttp import web
 
 from coopnode.accounts.buyers import saved_details
 from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.accounts.companies import users as company_users
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
+from coopnode.modules.companies import users as company_users
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.shopping import models as shopping_models
+from coopnode.modules.shopping.tables import ShoppingListRow
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
-from coopnode.shopping import models as shopping_models
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
-from coopnode.storage.tables.companies import CompanyRole
-from coopnode.storage.tables.shopping import ShoppingListRow
 from coopnode.web.admin.auth import Form
 from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other

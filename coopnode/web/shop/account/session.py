@@ -19,10 +19,10 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
+from coopnode.modules.companies.tables import CompanyRole
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
 from coopnode.storage import Transaction
-from coopnode.storage.tables.companies import CompanyRole
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other

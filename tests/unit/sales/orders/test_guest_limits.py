@@ -29,7 +29,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
-from tests.unit.sales.customers.trade_environment import set_terms
+from tests.unit.modules.trade_accounts.trade_environment import set_terms
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 
 LISTING = {"title": "Ten in stock", "price_minor": 500, "currency": "EUR", "tax_bp": 1_900}

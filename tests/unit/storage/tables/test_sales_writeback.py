@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.modules.feeds.writeback.tables import RETENTION_MS, FeedSaleStatus
 from coopnode.storage import Database, Transaction, open_database
-from coopnode.storage.tables.sales_writeback import RETENTION_MS, FeedSaleStatus
 
 
 @pytest.fixture

@@ -13,13 +13,13 @@ from lxml import html
 
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
+from coopnode.modules.rfqs.rpc_schemas import QuoteRfq, SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
     GetOrder,
 )
-from coopnode.sales.rfqs.rpc_schemas import QuoteRfq, SendRfq
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment

@@ -17,6 +17,7 @@ from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser, ListAuditEntries, ListUsers, RemoveUser, SetUser
 from coopnode.common.errors import NotFoundError
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.modules.goal_rooms.shop import NEW_GOAL_PATH
 from coopnode.node.notifications import security
 from coopnode.node.rpc_schemas import LoginLink
 from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings
@@ -26,7 +27,6 @@ from coopnode.storage.tables.users import PasskeyRow
 from coopnode.web.admin.order_forms import get_required_permission
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import admin_sessions
-from coopnode.web.shop.goal_rooms import NEW_GOAL_PATH
 from coopnode.web.shutdown import ShutdownController
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_access_control import is_confirmation, is_denied, start_session

@@ -21,7 +21,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import member_ids
 from tests.unit.web.harness import RunningNode, running_node
 

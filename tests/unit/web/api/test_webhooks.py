@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.feeds import webhooks
-from coopnode.inventory.feeds.models import FeedKind
-from coopnode.inventory.feeds.rpc_schemas import AddFeed, GetFeedWebhook
+from coopnode.modules.feeds import webhooks
+from coopnode.modules.feeds.models import FeedKind
+from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedWebhook
 from tests.support.rpc import rpc
-from tests.unit.inventory.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
-from tests.unit.inventory.feeds.harness import serve_http
+from tests.unit.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
+from tests.unit.modules.feeds.harness import serve_http
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
 BODY = b'{"id": 1, "name": "Bread"}'

@@ -6,14 +6,8 @@ from collections import Counter
 
 from jinja2 import nodes
 
-from coopnode.web.rendering import (
-    filters,
-    goal_room_filters,
-    governance_filters,
-    order_filters,
-    templates,
-    treasury_filters,
-)
+from coopnode.modules.goal_rooms import filters as goal_room_filters
+from coopnode.web.rendering import filters, governance_filters, order_filters, templates, treasury_filters
 
 
 def test_filter_names_are_unique() -> None:

@@ -20,7 +20,7 @@ from coopnode.web.rendering import maps
 from coopnode.web.rendering.maps import MapMarker
 from tests.support.network import run_canary
 from tests.unit.catalog.test_gazetteer import PLACES_FILE
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import RunningNode, running_node
 from tests.unit.web.shop.test_catalog import HtmlPage, parse_page

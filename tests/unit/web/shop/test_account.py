@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.logging import redact_text
+from coopnode.modules.shopping.models import ShoppingList, encode_list_link
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
-from coopnode.shopping.models import ShoppingList, encode_list_link
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.services import checkout
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.buyer_browser import BuyerBrowser, enable_email, find_path, get_text, take_emails
 from tests.unit.web.guest_browser import hidden_fields, input_elements
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node

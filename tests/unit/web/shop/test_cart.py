@@ -16,7 +16,7 @@ from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMetho
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.services import checkout, guest_quota
 from tests.support.rpc import rpc
-from tests.unit.shopping.builders import create_default_coop
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page

@@ -27,8 +27,8 @@ from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import get_orders_cookie_name
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
+from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
-from tests.unit.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.api.test_cart import checkout_body, post_json
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids

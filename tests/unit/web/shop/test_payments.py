@@ -13,10 +13,10 @@ import segno
 from click.testing import CliRunner
 
 from coopnode.cli import main
-from coopnode.sales.bank.rpc_schemas import ListBankTransactions
+from coopnode.modules.bank.rpc_schemas import ListBankTransactions
+from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, OrderView
-from coopnode.sales.payments import stripe_reconciler
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain

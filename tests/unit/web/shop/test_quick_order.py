@@ -11,12 +11,12 @@ import aiohttp
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.cart import quick_order
 from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.sales.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
 from coopnode.storage import Transaction
-from coopnode.storage.tables.trade_accounts import TradeAccountRow
 from coopnode.web.services import checkout
 from tests.support.companies import create_company
 from tests.unit.web.admin.test_admin_pages import log_in_admin

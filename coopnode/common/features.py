@@ -1,0 +1,163 @@
+"""Manifests: what each feature offers, known without importing its code.
+
+A module (an optional feature) has its manifest in `coopnode/modules/<name>/__init__.py`, and a package of the base in
+`coopnode/<package>/manifest.py`. See docs/development/modules.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
+
+from coopnode.common.i18n import Message
+
+T = TypeVar("T")
+NamesByFile = Mapping[str, Sequence[str]]
+"""What each file defines. Files are named relative to the feature's package, as in "price_lists.operations"."""
+IndexedField = Literal["operations", "messages", "jobs", "hooks"]
+_ROOT = Path(__file__).parents[1]
+
+
+class Command(NamedTuple):
+    """A top-level command."""
+
+    target: str
+    """`file:attribute` of the click command."""
+    topic: str
+    """Its heading in `coopnode help --all`."""
+    summary: str
+    """The first paragraph of its docstring. A test checks that they match."""
+
+
+class MenuEntry(NamedTuple):
+    """A link in the admin, shown while its module is enabled."""
+
+    section: str
+    """The key of a section in `admin/navigation.html` or of a group in `admin/settings/groups.html`."""
+    label: Message
+    path: str
+    permission: str
+
+
+@dataclass(frozen=True, eq=False)
+class Manifest:
+    """Says which of a package's files to import for an operation, command, path, message, job or hook."""
+
+    package: str
+    _: KW_ONLY
+    operations: NamesByFile = field(default_factory=dict)
+    """Operation names up to the first dot. The file has `OPERATIONS`."""
+    commands: Mapping[str, Command] = field(default_factory=dict)
+    routes: NamesByFile = field(default_factory=dict)
+    """Prefixes of public paths. The file has `create_routes(services: WebServices)`."""
+    admin_routes: NamesByFile = field(default_factory=dict)
+    """Prefixes of admin paths. The file has `create_routes(admin: AdminAuth)`."""
+    messages: NamesByFile = field(default_factory=dict)
+    """Kinds of direct messages. The file has `HANDLERS`."""
+    jobs: NamesByFile = field(default_factory=dict)
+    """Kinds of background jobs. The file has `JOB_KINDS`."""
+    hooks: NamesByFile = field(default_factory=dict)
+    """Names of `core.hooks.Hook`s. The file has a function of each name."""
+    priority: int = 0
+    """Hooks and panels run by ascending priority, then by package name."""
+    providers: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """`file:attribute` by kind of `Providers` and name."""
+
+    @property
+    def name(self) -> str:
+        """The name of the feature's directory."""
+        return self.package.rpartition(".")[2]
+
+    @property
+    def directory(self) -> Path:
+        """Where the feature's templates and migrations are."""
+        return _ROOT.parent.joinpath(*self.package.split("."))
+
+    def import_file(self, name: str) -> ModuleType:
+        """Import one of the feature's files."""
+        return import_module(f"{self.package}.{name}")
+
+    def load(self, target: str) -> Any:
+        """Import and return `file:attribute`."""
+        file, _, attribute = target.partition(":")
+        return getattr(self.import_file(file), attribute)
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Module(Manifest):
+    """The manifest of an optional feature. `storage.module_states` says when it is enabled and active."""
+
+    title: Message
+    description: Message
+    is_opt_in: bool = False
+    """Whether its public paths exist only while it is enabled, so that only the operator can bring it into use."""
+    requires: Sequence[str] = ()
+    """The other modules that it may import."""
+    collections: Sequence[str] = ()
+    """Catalog collections. It is active as soon as any member publishes a record in one."""
+    order_fields: Sequence[str] = ()
+    """Fields of order events that enable it."""
+    menu: Sequence[MenuEntry] = ()
+    panels: Sequence[str] = ()
+    """The slots of other pages that it fills while it is active; see `web.rendering.panels`."""
+    entry_panels: Sequence[str] = ()
+    """The slots that it always fills, with the links and fields through which it is first used."""
+
+
+class Providers(Generic[T]):
+    """Named implementations of one kind, such as storage engines. They work whether or not their module is active."""
+
+    def __init__(self, kind: str) -> None:
+        self._kind = kind
+
+    def list_names(self) -> list[str]:
+        """Return the names of the installed providers, importing none."""
+        return [name for manifest in list_manifests() for name in manifest.providers.get(self._kind, ())]
+
+    def find(self, name: str) -> T | None:
+        """Import and return a provider, or None if none of that name is installed."""
+        for manifest in list_manifests():
+            if target := manifest.providers.get(self._kind, {}).get(name):
+                provider: T = manifest.load(target)
+                return provider
+        return None
+
+    def load_all(self) -> list[T]:
+        """Import and return all installed providers."""
+        return [provider for name in self.list_names() if (provider := self.find(name)) is not None]
+
+
+@cache
+def get_modules() -> Mapping[str, Module]:
+    """Return the installed modules by name, in order of priority."""
+    paths = _ROOT.glob("modules/*/__init__.py")
+    modules: list[Module] = [import_module(f"coopnode.modules.{path.parent.name}").MODULE for path in paths]
+    return {module.name: module for module in sorted(modules, key=lambda module: (module.priority, module.name))}
+
+
+@cache
+def list_manifests() -> Sequence[Manifest]:
+    """Return the manifests of the base, then those of the modules."""
+    paths = sorted(_ROOT.glob("*/manifest.py"))
+    return *(import_module(f"coopnode.{path.parent.name}.manifest").MANIFEST for path in paths), *get_modules().values()
+
+
+@cache
+def get_index(kind: IndexedField) -> Mapping[str, Sequence[tuple[Manifest, str]]]:
+    """Return the (manifest, file) pairs for each name that the manifests list under *kind*."""
+    index: dict[str, list[tuple[Manifest, str]]] = {}
+    for manifest in list_manifests():
+        for file, names in getattr(manifest, kind).items():
+            for name in names:
+                index.setdefault(name, []).append((manifest, file))
+    return index
+
+
+def find_owner(definition: type) -> Module | None:
+    """Return the module that defines a class, or None for a class of the base."""
+    return get_modules().get(definition.__module__.removeprefix("coopnode.modules.").partition(".")[0])

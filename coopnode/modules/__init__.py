@@ -1,0 +1,1 @@
+"""Optional features, one directory each. The base never imports them; see `coopnode.common.features`."""

@@ -1,0 +1,146 @@
+"""Admin page for importing bank statements and deciding about the transactions that did not match."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from base64 import b64decode, b64encode
+from collections.abc import Iterator
+from datetime import date
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import format_calendar_date, translate_message
+from coopnode.common.schemas import Json
+from coopnode.modules.bank.csv_columns import FIELD_LABELS
+from coopnode.modules.bank.csv_reader import DATE_ORDERS, CsvLayout, CsvLayoutError
+from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
+from coopnode.modules.bank.rpc_schemas import (
+    PAGE_SIZE,
+    UNBALANCED_STATEMENT,
+    AssignBankTransaction,
+    ExportTransfers,
+    IgnoreBankTransaction,
+    ImportBankStatements,
+    ListBankTransactions,
+    RecordBankTransactions,
+    ReopenBankTransaction,
+    TransactionStatus,
+)
+from coopnode.modules.goal_rooms.forms import download_response
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
+
+PATH = "/admin/bank"
+_MAX_FORM_BYTES = 2 * MAX_FILE_BYTES
+"""Leaves room for a file in Base64."""
+_DEFAULT_CONTEXT: Json = {"error_message": "", "report": None, "content": "", "layout_error": None, "form": {}}
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the bank statement routes."""
+
+    async def show_transactions(request: web.Request) -> web.StreamResponse:
+        """Show the upload form and a `page` of the transactions with a `status`."""
+        return await render(request, {})
+
+    async def render(request: web.Request, values: Json) -> web.StreamResponse:
+        status = next(
+            (status for status in TransactionStatus if status == request.query.get("status")), TransactionStatus.REVIEW
+        )
+        page = int(text) if re.fullmatch("[1-9][0-9]{0,5}", text := request.query.get("page", "")) else 1
+        listed = await admin.node.execute(ListBankTransactions(status, (page - 1) * PAGE_SIZE))
+        context = _DEFAULT_CONTEXT | values
+        context |= {
+            "listed": listed,
+            "selected": status.value,
+            "page": page,
+            "has_more": listed.counts[status] > page * PAGE_SIZE,
+            "fields": FIELD_LABELS,
+            "format_day": lambda text: format_calendar_date(date.fromisoformat(text)),
+        }
+        return await admin.render_page(
+            request, "admin/bank.html", lambda *_: context, status=400 if context["error_message"] else 200
+        )
+
+    async def import_statement(request: web.Request, form: Form) -> web.StreamResponse:
+        """Import an uploaded statement, or ask how to read it.
+
+        The follow-up form carries the file as `content`, so nothing is stored before the import succeeds.
+        """
+        values: Json = {"form": form}
+        data = b""
+        try:
+            data = await _read_upload(request, form)
+            layout = _parse_layout(form, admin.node.context.config.currency)
+            statements = await asyncio.to_thread(read_statements, data, layout)
+            report = await admin.node.execute(ImportBankStatements(statements, "ignore_balances" in form))
+            while report.has_queued:
+                report.add(await admin.node.execute(RecordBankTransactions()))
+            values["report"] = report
+        except NodeError as error:
+            values["error_message"] = translate_message(error)
+            values["layout_error"] = error if isinstance(error, CsvLayoutError) else None
+            if values["layout_error"] or error.code == UNBALANCED_STATEMENT:
+                values["content"] = b64encode(data).decode()
+        return await render(request, values)
+
+    async def decide(request: web.Request, form: Form) -> web.StreamResponse:
+        """Assign, ignore or reopen a transaction."""
+        transaction, expected = form.get("transaction", ""), form.get("expected_minor", "")
+        decisions: dict[str, AssignBankTransaction | IgnoreBankTransaction | ReopenBankTransaction] = {
+            "ignore": IgnoreBankTransaction(transaction),
+            "reopen": ReopenBankTransaction(transaction),
+            "assign": AssignBankTransaction(
+                transaction,
+                form.get("order", ""),
+                form.get("amount", ""),
+                int(expected) if re.fullmatch("-?[0-9]{1,16}", expected) else None,
+            ),
+        }
+        try:
+            await admin.node.execute(decisions[request.match_info["decision"]])
+        except NodeError as error:
+            return await render(request, {"error_message": translate_message(error)})
+        return see_other(PATH, done=f"bank_{request.match_info['decision']}")
+
+    async def download_transfers(request: web.Request, _: Form) -> web.StreamResponse:
+        """Download a SEPA credit transfer file for all unpaid purchases."""
+        try:
+            transfers = await admin.node.execute(ExportTransfers([]))
+        except NodeError as error:
+            return await render(request, {"error_message": translate_message(error)})
+        return download_response(transfers.xml, "transfers.xml", "application/xml")
+
+    yield admin.form_route(f"{PATH}/transfers", download_transfers, Permission.PAYMENTS_WRITE)
+    yield admin.page_route(PATH, show_transactions, Permission.PAYMENTS_READ)
+    yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
+    yield admin.form_route(PATH + "/{decision:assign|ignore|reopen}", decide, Permission.PAYMENTS_WRITE)
+
+
+async def _read_upload(request: web.Request, form: Form) -> bytes:
+    file = (await read_posted_form(request)).get_file("file")
+    if isinstance(file, web.FileField):
+        with file.file:
+            return await asyncio.to_thread(file.file.read)
+    try:
+        data = b64decode(form.get("content", ""))
+    except ValueError:
+        data = b""
+    if not data:
+        raise InvalidInputError("Choose a file first.")
+    return data
+
+
+def _parse_layout(form: Form, default_currency: str) -> CsvLayout:
+    return CsvLayout(
+        {name: form[f"column-{name}"] for name in FIELD_LABELS if f"column-{name}" in form},
+        form["decimal"] if form.get("decimal") in (",", ".") else "",
+        form["date_order"] if form.get("date_order") in DATE_ORDERS else "",
+        form.get("currency", "").strip() or default_currency,
+    )

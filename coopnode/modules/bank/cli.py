@@ -1,0 +1,249 @@
+"""The `coopnode bank` commands: importing bank statements, and paying purchases with a transfer file."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
+from coopnode.common.errors import NodeError
+from coopnode.modules.bank.rpc_schemas import (
+    PAGE_SIZE,
+    UNBALANCED_STATEMENT,
+    AllocationView,
+    AssignBankTransaction,
+    BankImportReport,
+    BankTransactionView,
+    ExportTransfers,
+    IgnoreBankTransaction,
+    ImportBankStatements,
+    ListBankTransactions,
+    RecordBankTransactions,
+    ReopenBankTransaction,
+    TransactionStatus,
+)
+
+
+@click.group("bank")
+@with_examples("coopnode bank import statement.xml", "coopnode bank list", "coopnode bank pay transfers.xml")
+def bank() -> None:
+    """Match bank statements with orders, and create transfer files."""
+
+
+@bank.command("import")
+@click.argument("file", type=click.Path(path_type=Path, exists=True, dir_okay=False))
+@click.option(
+    "--column",
+    "columns",
+    multiple=True,
+    metavar="FIELD=COLUMN",
+    help="For CSV: the header or number of the column for date, amount, credit, debit, direction, currency, text, "
+    "name, iban, balance, status or id. Repeatable.",
+)
+@click.option("--decimal", type=click.Choice((",", ".")), help="For CSV: the decimal separator.")
+@click.option(
+    "--date-format", type=click.Choice(("dmy", "mdy", "ymd")), help="For CSV: the order of day, month and year."
+)
+@click.option(
+    "--currency", default="", type=CURRENCY, help="For CSV files that do not name it. Default: the configured currency."
+)
+@click.option(
+    "--ignore-balances", is_flag=True, help="Import even if the entries do not add up to the closing balance."
+)
+@json_option
+@with_examples(
+    "coopnode bank import statement.xml",
+    "coopnode bank import export.csv --column date=1 --column amount=Total --date-format dmy",
+)
+@pass_state
+def import_statement(
+    state: CliContext,
+    file: Path,
+    *,
+    columns: tuple[str, ...],
+    decimal: str | None,
+    date_format: str | None,
+    currency: str,
+    ignore_balances: bool,
+    as_json: bool,
+) -> None:
+    """Record the payments in a camt.053, MT940 or CSV statement.
+
+    Transfers with an order's reference are recorded. Other credits are kept for you to review with `coopnode bank
+    list`. Importing a transaction again has no effect.
+    """
+    from coopnode.common.config import load_config
+    from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
+    from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
+
+    if not all("=" in column for column in columns):
+        raise click.BadParameter("Write it like amount=Total or amount=4.", param_hint="--column")
+    mapping = dict(column.split("=", 1) for column in columns)
+    layout = CsvLayout(
+        mapping, decimal or "", date_format or "", currency or load_config(state.data_dir.config).currency
+    )
+    with file.open("rb") as stream:
+        data = stream.read(MAX_FILE_BYTES + 1)
+    try:
+        request = ImportBankStatements(read_statements(data, layout), ignore_balances)
+        with state.open_client() as client:
+            report = client.execute(request)
+            while report.has_queued:
+                report.add(client.execute(RecordBankTransactions()))
+    except CsvLayoutError as error:
+        if not as_json:
+            for number, example in enumerate(error.examples, 1):
+                fields = ", ".join(name for name, column in error.columns.items() if column == number)
+                output.print_note(f"Column {number}: {example}" + (f" (read as {fields})" if fields else ""))
+        raise NodeError(f"{error} See --column, --decimal and --date-format.", code=error.code) from error
+    except NodeError as error:
+        if error.code != UNBALANCED_STATEMENT:
+            raise
+        raise NodeError(f"{error} To import it anyway, add --ignore-balances.", code=error.code) from error
+    if as_json:
+        output.print_json(report)
+    else:
+        _print_report(report)
+
+
+@bank.command("list")
+@click.option(
+    "--status",
+    type=click.Choice([status.value for status in TransactionStatus]),
+    default=TransactionStatus.REVIEW.value,
+    show_default=True,
+    help="Which transactions to list.",
+)
+@click.option("--page", type=click.IntRange(1, 10**6), default=1, help=f"Page of {PAGE_SIZE} transactions.")
+@json_option
+@with_examples("coopnode bank list", "coopnode bank list --status matched")
+@pass_state
+def list_transactions(state: CliContext, *, status: str, page: int, as_json: bool) -> None:
+    """List the transactions that need your decision, with likely orders."""
+    result = state.execute(ListBankTransactions(TransactionStatus(status), (page - 1) * PAGE_SIZE))
+    if as_json:
+        output.print_json(result)
+        return
+    for transaction in result.transactions:
+        _print_transaction(transaction)
+    if not result.transactions:
+        output.print_line("No transactions.")
+    elif result.counts[status] > page * PAGE_SIZE:
+        output.print_note(f"There are {result.counts[status]:,} in total. Add --page {page + 1} for more.")
+
+
+@bank.command("assign")
+@click.argument("transaction")
+@click.argument("order")
+@click.option("--amount", default="", help="The part that belongs to this order. Default: all that is left.")
+@json_option
+@with_examples("coopnode bank assign 3f2a91c07d 2027-00012", "coopnode bank assign 3f2a91c07d 2027-00013 --amount 9.50")
+@pass_state
+def assign_transaction(state: CliContext, transaction: str, order: str, *, amount: str, as_json: bool) -> None:
+    """Record a transaction on an order."""
+    _print_result(state.execute_and_broadcast(AssignBankTransaction(transaction, order, amount)), as_json=as_json)
+
+
+@bank.command("ignore")
+@click.argument("transaction")
+@json_option
+@with_examples("coopnode bank ignore 3f2a91c07d")
+@pass_state
+def ignore_transaction(state: CliContext, transaction: str, *, as_json: bool) -> None:
+    """Set aside a transaction that belongs to no order."""
+    _print_result(state.execute(IgnoreBankTransaction(transaction)), as_json=as_json)
+
+
+@bank.command("reopen")
+@click.argument("transaction")
+@json_option
+@with_examples("coopnode bank reopen 3f2a91c07d")
+@pass_state
+def reopen_transaction(state: CliContext, transaction: str, *, as_json: bool) -> None:
+    """Take a transaction off its orders and review it again."""
+    _print_result(state.execute_and_broadcast(ReopenBankTransaction(transaction)), as_json=as_json)
+
+
+@bank.command("pay")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.argument("orders", nargs=-1)
+@click.option("--cart", is_flag=True, help="Include the orders that were checked out together with these.")
+@click.option("--iban", default="", help="The account to pay from. Default: the one in your invoice settings.")
+@click.option("--bic", default="", help="BIC of that account.")
+@click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
+@click.option("--date", default="", help="When the bank should pay, such as 2027-01-15. Default: today.")
+@json_option
+@with_examples("coopnode bank pay transfers.xml", "coopnode bank pay transfers.xml 2027-00012 --cart")
+@pass_state
+def export_transfers(
+    state: CliContext,
+    file: Path,
+    orders: tuple[str, ...],
+    *,
+    cart: bool,
+    iban: str,
+    bic: str,
+    account_holder: str,
+    date: str,
+    as_json: bool,
+) -> None:
+    """Write a pain.001 file that pays your purchases.
+
+    Without ORDERS, it pays all that have an amount due and a bank account. An existing file is overwritten.
+    """
+    result = state.execute(ExportTransfers(list(orders), cart, account_holder, iban, bic, date))
+    file.write_text(result.xml, "utf-8")
+    if as_json:
+        output.print_json(result)
+        return
+    rows = [(transfer.order, transfer.name, transfer.iban, transfer.amount.text) for transfer in result.transfers]
+    output.print_table(("order", "to", "IBAN", ">amount"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'transfer')} written to {file}. Upload it to your bank.")
+    output.print_note("Then run `coopnode order report-payment` for each order, so that the next file leaves it out.")
+
+
+def _print_report(report: BankImportReport) -> None:
+    for statement in report.statements:
+        title = " ".join(filter(None, (statement.format, statement.account)))
+        output.print_line(
+            f"{title}: {output.pluralize(statement.entry_count, 'entry', 'entries')}. {statement.balance_check}"
+        )
+    output.print_fields(
+        {
+            "Recorded on orders": str(report.matched_count),
+            "To review": report.review_count and f"{report.review_count} (run `coopnode bank list`)",
+            "Imported before": report.duplicate_count,
+            "Debits unrelated to orders": report.unrelated_count,
+            "Not booked yet": report.pending_count,
+        }
+    )
+    for allocation in report.exceptions:
+        output.print_line(_describe_allocation(allocation))
+
+
+def _print_result(transaction: BankTransactionView, *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(transaction)
+    else:
+        _print_transaction(transaction)
+
+
+def _print_transaction(transaction: BankTransactionView) -> None:
+    heading = (transaction.id, transaction.booked_on, transaction.amount.text, transaction.name, transaction.text)
+    output.print_line("  ".join(filter(None, heading)))
+    for allocation in transaction.allocations:
+        output.print_line(f"  {_describe_allocation(allocation)}")
+    if transaction.status is TransactionStatus.IGNORED:
+        output.print_line(f"  Ignored: {transaction.unallocated.text}")
+    if transaction.explanation:
+        output.print_line(f"  {transaction.explanation}")
+    for suggestion in transaction.suggestions:
+        details = ", ".join(filter(None, (suggestion.customer, f"{suggestion.balance_due.text} due")))
+        output.print_line(f"  Perhaps {suggestion.number} ({details}): {', '.join(map(str, suggestion.evidence))}")
+
+
+def _describe_allocation(allocation: AllocationView) -> str:
+    return f"Order {allocation.number}, {allocation.amount.text}: {allocation.description}"

@@ -1,0 +1,300 @@
+"""Read a bank's CSV export.
+
+There is no standard, so the delimiter, header, columns and formats are detected. Whatever could change an amount, its
+sign or a date is never guessed: `CsvLayoutError` asks for it instead.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import date
+from itertools import islice
+
+from coopnode.common import money
+from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
+from coopnode.common.i18n import Message
+from coopnode.modules.bank.csv_columns import FIELD_LABELS, get_header_currency, guess_columns, normalize_name
+from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
+from coopnode.sales.payments.references import find_payment_references
+
+DATE_ORDERS = ("dmy", "mdy", "ymd")
+_DELIMITERS = ";,\t|"
+_MAX_PREAMBLE_ROWS = 40
+_MAX_AMOUNT_CHARS = 64
+"""Stripping the signs from a longer text could take quadratic time."""
+_SIGNS = {
+    **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
+    **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
+}
+_UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
+_SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:CR|DR|[SHCD])$")
+_DATE = re.compile(r"([0-9]{1,4})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3})\2 ?([0-9]{1,4})(?![0-9])")
+_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+
+
+@dataclass(frozen=True, slots=True)
+class CsvLayout:
+    """What a person has said about a CSV file. Everything else is detected."""
+
+    columns: Mapping[str, str] = field(default_factory=dict)
+    """For fields in `FIELD_LABELS`: a header, a column number counted from 1, or "" if the file has no such column."""
+    decimal: str = ""
+    """The decimal separator."""
+    date_order: str = ""
+    """One of `DATE_ORDERS`."""
+    currency: str = ""
+    """For files that do not name their currency."""
+
+
+class CsvLayoutError(InvalidInputError):
+    """A CSV file cannot be read as detected or specified. Has what is needed to ask for a `CsvLayout`."""
+
+    def __init__(self, reason: ParseError, examples: list[str], columns: Mapping[str, int]) -> None:
+        super().__init__(Message("Nothing was imported: {reason}.", reason=reason))
+        self.examples = examples
+        """Each column's header and first value."""
+        self.columns = columns
+        """The column number of each field that is known so far."""
+
+
+def read_csv(text: str, layout: CsvLayout) -> BankStatement:
+    """Return a CSV file as one statement. Raises ParseError if it is not a table, and otherwise CsvLayoutError."""
+    table = _StatementTable(*_split_table(text), layout)
+    try:
+        return table.read()
+    except ParseError as error:
+        raise CsvLayoutError(
+            error, table.list_examples(), {name: indexes[0] + 1 for name, indexes in table.columns.items()}
+        ) from error
+
+
+def _split_table(text: str) -> tuple[list[str], list[tuple[int, list[str]]]]:
+    """Return the header, which is blank if the file has none, and the rows below it with their line numbers."""
+    reader = csv.reader(io.StringIO(text, newline=""), delimiter=max(_DELIMITERS, key=lambda d: _score(text, d)))
+    try:
+        rows = [(reader.line_num, [cell.strip() for cell in cells]) for cells in reader if "".join(cells).strip()]
+    except csv.Error as error:
+        raise ParseError("it is not a camt.053, MT940 or CSV file") from error
+    head = [cells for _, cells in rows[:_MAX_PREAMBLE_ROWS]]
+    for index, cells in enumerate(head):
+        if _is_header(cells):
+            return cells, rows[index + 1 :]
+    for index, cells in enumerate(head):  # the header is unknown or missing, so look for the first transaction
+        if len(cells) > 2 and any(map(_is_date, cells)):
+            has_header = index > 0 and len(head[index - 1]) >= len(cells) - 1
+            return head[index - 1] if has_header else [""] * len(cells), rows[index:]
+    raise ParseError("it is not a camt.053, MT940 or CSV file")
+
+
+def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
+    """Rate a delimiter by whether it yields a known header, and then by how many rows have the same width."""
+    try:
+        rows = list(islice(csv.reader(io.StringIO(text[:65_536], newline=""), delimiter=delimiter), _MAX_PREAMBLE_ROWS))
+    except csv.Error:
+        return False, 0, 0
+    widths = Counter(len(cells) for cells in rows if len(cells) > 2)
+    width, count = widths.most_common(1)[0] if widths else (0, 0)
+    return any(map(_is_header, rows)), count, width
+
+
+def _is_header(cells: Sequence[str]) -> bool:
+    columns = guess_columns(cells)
+    return "date" in columns and not columns.keys().isdisjoint({"amount", "credit"})
+
+
+def _is_date(text: str) -> bool:
+    return any(_parse_date(text, order) for order in DATE_ORDERS)
+
+
+def _parse_date(text: str, order: str) -> date | None:
+    """Return a date if it can be read in this order. Two-digit years come last, and points never follow the month."""
+    with suppress(ValueError):
+        if re.fullmatch("20[0-9]{6}", text):
+            return date.fromisoformat(text)
+        if match := _DATE.match(text):
+            first, separator, middle, last = match.groups()
+            if len(first) == 4:
+                order = "ymd"
+            elif separator == "." or middle.isalpha():
+                order = "dmy"
+            number = _MONTHS.index(middle.lower()) + 1 if middle.isalpha() else int(middle)
+            parts = dict(zip(order, (int(first), number, int(last)), strict=True))
+            return date(parts["y"] + (2_000 if parts["y"] < 100 else 0), parts["m"], parts["d"])
+    return None
+
+
+class _StatementTable:
+    """Turns the rows of a CSV file into entries."""
+
+    def __init__(self, header: list[str], rows: list[tuple[int, list[str]]], layout: CsvLayout) -> None:
+        self.columns = guess_columns(header)
+        self._header = header
+        self._rows = rows
+        self._layout = layout
+
+    def list_examples(self) -> list[str]:
+        """Return each column's header and first value."""
+        examples = []
+        for index, name in enumerate(self._header):
+            value = next((cells[index] for _, cells in self._rows if any(cells[index : index + 1])), "")
+            examples.append(truncate_input(join_texts(": ".join(filter(None, (name, value))))))
+        return examples
+
+    def read(self) -> BankStatement:
+        """Return the statement. Raises ParseError."""
+        self._resolve_columns()
+        rows = [(line, cells) for line, cells in self._rows if any(self._get_amounts(cells))]
+        booked = [
+            (line, cells)
+            for line, cells in rows
+            if not _UNBOOKED.search(f"{self._get(cells, 'status')} {self._get(cells, 'date')}")
+        ]
+        cell_rows = [cells for _, cells in booked]
+        self._check_signs(cell_rows)
+        numbers = (text for cells in cell_rows for text in (*self._get_amounts(cells), self._get(cells, "balance")))
+        decimal = self._layout.decimal or money.detect_decimal_separator(numbers)
+        order = self._layout.date_order or _detect_date_order({self._get(cells, "date") for cells in cell_rows})
+        entries, balances = [], []
+        for line, cells in booked:
+            try:
+                entries.append(entry := self._read_entry(cells, decimal, order))
+                balance = self._get(cells, "balance")
+                balances.append(_parse_amount(balance, entry.currency, decimal) if balance else None)
+            except ParseError as error:
+                raise ParseError("in line {line}, {reason}", line=line, reason=error) from error
+        currency = entries[0].currency if entries else "XXX"
+        return BankStatement(
+            "CSV", "", currency, tuple(entries), *_get_balances(entries, balances), len(rows) - len(booked)
+        )
+
+    def _resolve_columns(self) -> None:
+        chosen, names = self._layout.columns, [name.casefold() for name in self._header]
+        for name, column in chosen.items():
+            if name not in FIELD_LABELS:
+                raise ParseError(
+                    "'{text}' is not one of {choices}", text=truncate_input(name), choices=", ".join(FIELD_LABELS)
+                )
+            if not column:
+                self.columns.pop(name, None)
+            elif column in map(str, range(1, len(names) + 1)):
+                self.columns[name] = [int(column) - 1]
+            elif column.casefold() in names:
+                self.columns[name] = [names.index(column.casefold())]
+            else:
+                raise ParseError("there is no column '{text}'", text=truncate_input(column))
+        if "date" not in self.columns or self.columns.keys().isdisjoint({"amount", "credit"}):
+            raise ParseError("choose the columns for the date and the amount")
+        if chosen.get("credit") and not chosen.get("amount"):
+            self.columns.pop("amount", None)
+        if len(self.columns.get("amount") or self.columns["credit"]) > 1:
+            raise ParseError("several columns could be the amount; choose one")
+
+    def _check_signs(self, rows: list[list[str]]) -> None:
+        """Make sure that credits can be told from debits."""
+        if not rows or "amount" not in self.columns or "direction" in self.columns:
+            return
+        if any(_SIGN_MARK.search(self._get(cells, "amount")) for cells in rows):
+            return
+        for index in range(len(self._header)):
+            if all(_parse_sign("".join(cells[index : index + 1])) for cells in rows):
+                self.columns["direction"] = [index]
+                return
+        if "amount" not in self._layout.columns:
+            raise ParseError(
+                "no amount has a sign; choose the column that marks credits and debits, or confirm the amount column "
+                "if all are credits"
+            )
+
+    def _get(self, cells: list[str], name: str) -> str:
+        indexes = self.columns.get(name)
+        return cells[indexes[0]] if indexes and indexes[0] < len(cells) else ""
+
+    def _get_amounts(self, cells: list[str]) -> list[str]:
+        return [self._get(cells, name) for name in (("amount",) if "amount" in self.columns else ("credit", "debit"))]
+
+    def _read_entry(self, cells: list[str], decimal: str | None, order: str) -> StatementEntry:
+        if any(cells[len(self._header) :]):  # an unquoted decimal comma would shift the columns
+            raise ParseError("there are more values than columns")
+        booked_on = _parse_date(self._get(cells, "date"), order)
+        if booked_on is None:
+            raise ParseError("'{text}' is not a date", text=truncate_input(self._get(cells, "date")))
+        amount_header = self._header[(self.columns.get("amount") or self.columns["credit"])[0]]
+        currency = (get_header_currency(amount_header) or self._get(cells, "currency") or self._layout.currency).upper()
+        texts = [cells[index] for index in self.columns.get("text", ()) if index < len(cells)]
+        references = [cell for cell in cells if "rf" in cell.lower() and find_payment_references(cell)]
+        return StatementEntry(
+            booked_on,
+            self._read_amount(cells, currency, decimal),
+            currency,
+            join_texts(*texts, *references),
+            join_texts(self._get(cells, "name")),
+            join_texts(self._get(cells, "iban")).replace(" ", ""),
+            join_texts(self._get(cells, "id")),
+        )
+
+    def _read_amount(self, cells: list[str], currency: str, decimal: str | None) -> int:
+        amounts = [_parse_amount(text, currency, decimal) if text else 0 for text in self._get_amounts(cells)]
+        if "amount" not in self.columns:
+            if all(amounts):
+                raise ParseError("there is both a credit and a debit")
+            return amounts[0] - abs(amounts[1])  # banks differ in whether debits have a minus sign
+        if "direction" not in self.columns:
+            return amounts[0]
+        sign = _parse_sign(mark := self._get(cells, "direction"))
+        if not sign:
+            raise ParseError("'{text}' means neither credit nor debit", text=truncate_input(mark))
+        if sign > 0 > amounts[0]:
+            raise ParseError("a credit has a negative amount")
+        return sign * abs(amounts[0])
+
+
+def _parse_sign(mark: str) -> int:
+    return _SIGNS.get(mark) or _SIGNS.get(normalize_name(mark), 0)
+
+
+def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
+    """Parse "-1.234,50", "1,234.50-", "(12.00)", "12,00 S" or "€12.00" into minor units."""
+    if len(text) > _MAX_AMOUNT_CHARS:
+        raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
+    is_negative = not set(_SIGN_MARK.findall(text)).isdisjoint({"-", "−", "–", "(", "DR", "D", "S"})
+    symbols = {"EUR": "€", "GBP": "£"}.get(currency, "$" if currency.endswith("D") else "")
+    digits = re.sub(
+        r"^[-−–+( ]+|[-−–+) ]+$| ?(?<![A-Za-z])(?:CR|DR|[SHCD])$",
+        "",
+        text.replace(currency, "").replace(symbols, "").strip(),
+    )
+    try:
+        number = money.parse_number(digits, decimal=decimal)
+    except ParseError:
+        if re.fullmatch("[0-9]{1,3}[.,][0-9]{3}", digits):
+            raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits) from None
+        raise
+    if decimal and re.search(rf"{re.escape('.' if decimal == ',' else ',')}[0-9]{{1,2}}$", digits):
+        raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits)
+    return to_minor(-number if is_negative else number, currency)
+
+
+def _detect_date_order(texts: set[str]) -> str:
+    day_first, month_first = ([_parse_date(text, order) for text in texts] for order in ("dmy", "mdy"))
+    if day_first != month_first and day_first.count(None) == month_first.count(None):
+        raise ParseError("the dates could have the day or the month first; choose the date format")
+    return "mdy" if month_first.count(None) < day_first.count(None) else "dmy"
+
+
+def _get_balances(entries: list[StatementEntry], balances: list[int | None]) -> tuple[int | None, int | None]:
+    """Return the opening and closing balance from the running balance. The newest row may be first or last."""
+    if not entries or balances[0] is None or balances[-1] is None or len({entry.currency for entry in entries}) > 1:
+        return None, None
+    ascending = balances[0] - entries[0].amount_minor, balances[-1]
+    descending = balances[-1] - entries[-1].amount_minor, balances[0]
+    if entries[0].booked_on == entries[-1].booked_on:
+        is_ascending = ascending[1] - ascending[0] == sum(entry.amount_minor for entry in entries)
+    else:
+        is_ascending = entries[0].booked_on < entries[-1].booked_on
+    return ascending if is_ascending else descending

@@ -1,0 +1,1 @@
+"""SEPA direct debits of monthly statements."""

@@ -1,0 +1,256 @@
+"""Direct debit mandates: finding their threads, and the member's operations to give and revoke one."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.governance.offices import is_office_holder
+from coopnode.p2p.messaging.handlers import MessageHandler
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
+from coopnode.protocol.treasury import mandates
+from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind, MandateState
+from coopnode.sales.payments import pain
+from coopnode.sales.invoices.bank_details import is_sepa
+from coopnode.sales.payments.transfers import parse_party
+from coopnode.storage import Transaction
+from coopnode.treasury import reports
+from coopnode.treasury.rpc_schemas import (
+    MIN_NOTICE_DAYS,
+    DebitNoticeView,
+    GetMandate,
+    GrantMandate,
+    MandateView,
+    OwnMandates,
+    RevokeMandate,
+)
+
+CURRENCY = "EUR"
+"""SEPA direct debits exist only in euros."""
+_MAX_THREADS_PER_PAIR = 8
+_RETRY_MS = 600_000
+
+
+@dataclass(frozen=True, slots=True)
+class MandateThread:
+    """The conversation about a mandate between a treasurer and a member."""
+
+    thread_id: bytes
+    state: MandateState
+    has_gaps: bool
+
+    @property
+    def treasurer_id(self) -> bytes:
+        """The treasurer's member ID."""
+        return self.state.request.member_id
+
+    def send(self, mailbox: MessageBox, kind: MandateEventKind, fields: Json) -> None:
+        """Send an event as the side to which it belongs. Raises NodeError."""
+        author, recipient = self.state.request.author, self.state.request.recipients[0]
+        if kind in (MandateEventKind.GRANT, MandateEventKind.REVOKE):
+            author, recipient = recipient, author
+        try:
+            mailbox.send(
+                MANDATE, {"event": kind.value} | fields, thread_id=self.thread_id, to=[recipient], seat=author[-1]
+            )
+        except ProtocolError as error:
+            raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
+
+
+def load_mandate(mailbox: MessageBox, treasurer_id: bytes, member_id: bytes) -> MandateThread | None:
+    """Return the latest thread between a treasurer and a member, one of whom is this node's, or None.
+
+    It includes the debits of their earlier threads, so that no month is collected again.
+    """
+    threads = []
+    for thread_id in _list_thread_ids(mailbox, _get_index_key(treasurer_id, member_id)):
+        if (first := (thread := mailbox.load_thread(thread_id)).first_message) is not None:
+            sides = thread.by_author[first.author], thread.by_author.get(first.recipients[0], ())
+            threads.append(MandateThread(thread_id, mandates.reduce_mandate(*sides), thread.has_gaps))
+    if not threads:
+        return None
+    debits = tuple(debit for item in threads for debit in item.state.debits)
+    months = frozenset(month for item in threads for month in item.state.debited_months)
+    return replace(threads[-1], state=replace(threads[-1].state, debits=debits, debited_months=months))
+
+
+def list_member_threads(mailbox: MessageBox) -> list[MandateThread]:
+    """Return the threads that this member has started as treasurer, including those with former members."""
+    own_id = mailbox.context.member_id
+    keys = mailbox.tx.meta.list_names(_get_index_key(own_id, b""))
+    return [thread for key in keys if (thread := load_mandate(mailbox, own_id, bytes.fromhex(key.rpartition("/")[2])))]
+
+
+def parse_sepa_account(name: str, iban: str, bic: str) -> pain.PaymentParty:
+    """Normalize and validate an account that takes part in SEPA direct debits. Raises InvalidInputError."""
+    party = parse_party(name, iban, bic)
+    if not is_sepa(party.iban, CURRENCY):
+        raise InvalidInputError("Accounts in {country} do not support SEPA direct debits.", country=party.iban[:2])
+    return party
+
+
+def get_own_mandates(tx: Transaction, context: NodeContext, _: GetMandate) -> OwnMandates:
+    """Return the current treasurers' requests, this member's mandate, and the debits announced to them."""
+    threads, catalog = _list_own_threads(MessageBox(tx, context)), CatalogReader(tx, context)
+    requests = _filter_current(tx, context, threads)
+    debits = sorted(
+        (debit for thread in threads for debit in thread.state.debits), key=lambda debit: -debit.body["due_ms"]
+    )
+    return OwnMandates(
+        [_build_view(thread, catalog) for thread in threads if thread in requests or thread.state.grant],
+        [
+            DebitNoticeView(
+                debit.body["month"],
+                PriceSchema.from_minor(debit.body["amount_minor"], CURRENCY),
+                debit.body["due_ms"],
+                debit.body["mandate_id"],
+            )
+            for debit in debits
+        ],
+    )
+
+
+def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) -> tuple[OwnMandates, PostCommit]:
+    """Give a mandate in answer to a treasurer's request. Only one treasurer at a time can hold one."""
+    mailbox, account = MessageBox(tx, context), parse_sepa_account(request.account_holder, request.iban, request.bic)
+    threads = _list_own_threads(mailbox)
+    requests = [
+        thread
+        for thread in _filter_current(tx, context, threads)
+        if thread.state.request.body["creditor_id"] == "".join(request.creditor_id.split()).upper()
+        and thread.treasurer_id.hex().startswith(request.treasurer)
+    ]
+    if not requests:
+        raise InvalidInputError(
+            "The treasurer has not requested a mandate for this creditor ID. Check the current request."
+        )
+    if len(requests) > 1:
+        raise InvalidInputError("Several treasurers have requested a mandate. Choose one.")
+    others = [thread for thread in threads if thread is not requests[0]]
+    if any(thread.has_gaps or not thread.state.is_released for thread in _filter_current(tx, context, others)):
+        raise InvalidInputError(
+            "Another treasurer can still collect from you. Revoke that mandate, and try again once their node has "
+            "confirmed it, so that no month is debited twice."
+        )
+    _revoke(mailbox, others)
+    months = sorted({debit.body["month"] for thread in threads for debit in thread.state.debits})
+    fields = {
+        "creditor_id": requests[0].state.request.body["creditor_id"],
+        "name": account.name,
+        "iban": account.iban,
+        "bic": account.bic,
+        "debited_months": months[-mandates.MAX_REPORTED_MONTHS :],
+    }
+    requests[0].send(mailbox, MandateEventKind.GRANT, fields)
+    return get_own_mandates(tx, context, GetMandate()), mailbox.post_commit
+
+
+def revoke_mandate(tx: Transaction, context: NodeContext, _: RevokeMandate) -> tuple[OwnMandates, PostCommit]:
+    """Revoke this member's mandate."""
+    mailbox = MessageBox(tx, context)
+    if not _revoke(mailbox, _list_own_threads(mailbox)):
+        raise NodeError("You have not given a direct debit mandate.")
+    return get_own_mandates(tx, context, GetMandate()), mailbox.post_commit
+
+
+def _revoke(mailbox: MessageBox, threads: list[MandateThread]) -> int:
+    """Revoke every grant, including one that is dormant because the treasurer has changed the creditor ID."""
+    granted = [
+        thread
+        for thread in threads
+        if not thread.state.is_revoked
+        and thread.state.request.recipients[0] in mailbox.load_thread(thread.thread_id).by_author
+    ]
+    for thread in granted:
+        thread.send(mailbox, MandateEventKind.REVOKE, {})
+    return len(granted)
+
+
+def _list_own_threads(mailbox: MessageBox) -> list[MandateThread]:
+    """Return the threads that current and former treasurers have with this member. Anyone else's are ignored."""
+    terms = reports.get_treasurer_terms(mailbox.tx, mailbox.context.require_membership())
+    return [thread for treasurer in terms if (thread := load_mandate(mailbox, treasurer, mailbox.context.member_id))]
+
+
+def _filter_current(tx: Transaction, context: NodeContext, threads: list[MandateThread]) -> list[MandateThread]:
+    terms = reports.get_treasurer_terms(tx, context.require_membership())
+    return [thread for thread in threads if is_office_holder(terms, thread.treasurer_id, context.env.now_ms())]
+
+
+def _build_view(thread: MandateThread, catalog: CatalogReader) -> MandateView:
+    request, grant = thread.state.request.body, thread.state.grant
+    return MandateView(
+        treasurer=thread.treasurer_id.hex(),
+        treasurer_name=catalog.get_member_name(thread.treasurer_id),
+        creditor_name=request["creditor_name"],
+        creditor_id=request["creditor_id"],
+        terms=Message(
+            "I authorize {creditor} (creditor ID {creditor_id}) to collect my monthly statements from my account by "
+            "recurring SEPA direct debit, and my bank to pay them. My node is notified at least {days} days before "
+            "each debit. I can claim a refund from my bank within 8 weeks of a debit, under the terms of my agreement "
+            "with the bank.",
+            creditor=request["creditor_name"],
+            creditor_id=request["creditor_id"],
+            days=MIN_NOTICE_DAYS,
+        ),
+        mandate_id=thread.state.mandate_id,
+        account_holder=grant.body["name"] if grant else "",
+        iban=grant.body["iban"] if grant else "",
+        signed_ms=grant.sent_at_ms if grant else None,
+    )
+
+
+def _get_index_key(treasurer_id: bytes, member_id: bytes) -> str:
+    return f"mandate/{treasurer_id.hex()}/{member_id.hex()}"
+
+
+def _list_thread_ids(mailbox: MessageBox, key: str) -> list[bytes]:
+    packed = mailbox.tx.meta.get(key) or b""
+    return [packed[start : start + THREAD_ID_BYTES] for start in range(0, len(packed), THREAD_ID_BYTES)]
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Index a thread and, as its treasurer, confirm a revocation."""
+    first = mailbox.load_thread(thread_id).first_message
+    if first is None or first.kind != MANDATE:
+        return
+    _index_thread(mailbox, first)
+    thread = load_mandate(mailbox, first.member_id, get_party_member_id(first.recipients[0]))
+    if (
+        thread
+        and first.member_id == mailbox.context.member_id
+        and thread.state.is_revoked
+        and not thread.state.is_released
+    ):
+        if mailbox.can_auto_reply and not thread.has_gaps:
+            with suppress(InvalidInputError):  # the thread is full, so no debit can follow either
+                thread.send(mailbox, MandateEventKind.RELEASE, {})
+        else:
+            mailbox.tx.messages.set_timer(thread_id, MANDATE, mailbox.context.env.now_ms() + _RETRY_MS)
+
+
+def _index_thread(mailbox: MessageBox, first: DirectMessage) -> None:
+    """Remember a pair's threads, oldest first. There are several only after a restore from backup."""
+    key = _get_index_key(first.member_id, get_party_member_id(first.recipients[0]))
+    if first.thread_id not in (known_ids := _list_thread_ids(mailbox, key)):
+        firsts = filter(None, [first, *(mailbox.load_thread(known_id).first_message for known_id in known_ids)])
+        latest = sorted((message.sent_at_ms, message.thread_id) for message in firsts)[-_MAX_THREADS_PER_PAIR:]
+        mailbox.tx.meta.set(key, b"".join(item for _, item in latest))
+
+
+HANDLERS = {MANDATE: MessageHandler(mandates.check_message, _handle_thread, lambda _: None, lambda _: True)}
+OPERATIONS = (
+    query(GetMandate, get_own_mandates),
+    mutation(GrantMandate, grant_mandate),
+    mutation(RevokeMandate, revoke_mandate),
+)

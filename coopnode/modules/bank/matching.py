@@ -1,0 +1,263 @@
+"""Record bank transactions on orders.
+
+Only a valid order reference is trusted. Every other credit waits for a person, so each one is either on an order,
+under review, or was set aside by someone.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
+from enum import StrEnum
+from itertools import count
+
+from coopnode.common.errors import NodeError
+from coopnode.core.rpc import parse_date_ms
+from coopnode.modules.bank import duplicates
+from coopnode.modules.bank.models import BankStatement, StatementEntry
+from coopnode.modules.bank.rpc_schemas import TransactionStatus
+from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.events import PaymentKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.payments import recording, status
+from coopnode.sales.payments.recording import PaymentOutcome, ReportedTransaction
+from coopnode.sales.payments.references import find_payment_references
+from coopnode.storage import Transaction
+
+PAYMENT_ID_PREFIX = "bank:"
+REVERSED, REFUNDED = "reversed", "refunded"
+"""Outcomes of debits; those of credits are `PaymentOutcome` values."""
+_ID_CHARS = 10
+
+
+class ReviewReason(StrEnum):
+    """Why a person has to decide about a transaction."""
+
+    QUEUED = "queued"
+    """It names an order and is about to be recorded. A person sees it only if the import was interrupted."""
+    NO_REFERENCE = "no_reference"
+    POSSIBLE_DUPLICATE = "possible_duplicate"
+    RECORDED_BY_HAND = "recorded_by_hand"
+    SEVERAL_ORDERS = "several_orders"
+    BATCH = "batch"
+    UNEXPECTED_DEBIT = "unexpected_debit"
+    NOT_RECORDED = "not_recorded"
+    REMAINDER = "remainder"
+    REOPENED = "reopened"
+
+
+def store_new_entries(tx: Transaction, statements: Sequence[BankStatement]) -> tuple[list[BankTransactionRow], int]:
+    """Store the credits, and the debits that may concern an order, unless they were imported before.
+
+    Returns the new transactions and the number of duplicates. Those that name an order are queued for recording.
+    """
+    results = [_store_series(tx, series) for series in duplicates.split_into_series(statements)]
+    return [row for rows, _ in results for row in rows], sum(duplicate_count for _, duplicate_count in results)
+
+
+def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple[list[BankTransactionRow], int]:
+    entries = [
+        (statement, entry)
+        for statement in statements
+        for entry in statement.entries
+        if entry.amount_minor > 0 or (entry.amount_minor < 0 and (entry.is_reversal or find_sales(tx, entry.text)))
+    ]
+    if not entries:
+        return [], 0
+    incoming = [(_build_row(statement, entry), statement.opening_minor) for statement, entry in entries]
+    first, last = (date.fromisoformat(pick(row.booked_on for row, _ in incoming)) for pick in (min, max))
+    margin = timedelta(days=duplicates.MAX_DATE_SHIFT_DAYS)
+    stored = tx.bank_transactions.list_between(
+        str(max(first, date.min + margin) - margin), str(min(last, date.max - margin) + margin)
+    )
+    certain, possible = duplicates.find_duplicates(incoming, stored)
+    rows: list[BankTransactionRow] = []
+    numbers: dict[str, Iterator[int]] = {}
+    for index, (row, _) in enumerate(incoming):
+        if index in certain:
+            continue
+        # Derived from the content, so that orders recognize their payments if this table is lost with a restore.
+        content = f"{row.booked_on} {row.amount_minor} {row.currency} {duplicates.get_content_key(row)}"
+        ids = (
+            hashlib.sha256(f"{content} {n}".encode()).hexdigest()[:_ID_CHARS]
+            for n in numbers.setdefault(content, count())
+        )
+        if index in possible:
+            reason = ReviewReason.POSSIBLE_DUPLICATE
+        elif entries[index][1].is_batch:
+            reason = ReviewReason.BATCH
+        else:
+            reason = ReviewReason.QUEUED if find_sales(tx, row.remittance) else ReviewReason.NO_REFERENCE
+        rows.append(
+            row._replace(
+                id=next(new for new in ids if tx.bank_transactions.get(new) is None), review_reason=reason.value
+            )
+        )
+        tx.bank_transactions.add(rows[-1])
+    return rows, len(certain)
+
+
+def record_transaction(mailbox: MessageBox, row: BankTransactionRow) -> bool:
+    """Record a queued transaction on the orders that it names and return True, or store why it needs review."""
+    try:
+        orders = {
+            thread_id: recording.load_sale(mailbox, thread_id) for thread_id in find_sales(mailbox.tx, row.remittance)
+        }
+        shares = _plan_allocations(row, orders) if orders else ReviewReason.NO_REFERENCE
+        if not isinstance(shares, ReviewReason):
+            for thread_id, amount_minor in shares.items():
+                allocate(mailbox, row, thread_id, orders[thread_id], amount_minor)
+            return True
+    except NodeError:  # one order that is full or still being recovered must not hold up the others
+        shares = ReviewReason.NOT_RECORDED
+    mailbox.tx.bank_transactions.set_status(row.id, TransactionStatus.REVIEW.value, shares.value)
+    return False
+
+
+def allocate(
+    mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
+) -> None:
+    """Record part of a transaction on a sale, and update its status. The opposite sign undoes an allocation.
+
+    Raises NodeError as `recording.record_payment` does, before anything is changed.
+    """
+    table = mailbox.tx.bank_transactions
+    earlier, on_order = table.list_allocations(row.id), _list_recorded(order, row)
+    if forgotten_minor := sum(on_order) - sum(item.amount_minor for item in earlier if item.thread_id == thread_id):
+        # A restore from backup recovers the orders, but not this table.
+        amount_minor, outcome = forgotten_minor, PaymentOutcome.DUPLICATE.value
+    else:
+        outcome = _record(mailbox, row, thread_id, order, amount_minor)
+    table.add_allocation(BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
+    if amount_minor + sum(allocation.amount_minor for allocation in earlier) == row.amount_minor:
+        table.set_status(row.id, TransactionStatus.MATCHED.value)
+    else:
+        table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REMAINDER.value)
+
+
+def list_current_allocations(tx: Transaction, transaction_id: str) -> list[BankAllocationRow]:
+    """Return the sum of a transaction's allocations for each order, without those that were undone."""
+    totals: dict[bytes, BankAllocationRow] = {}
+    for row in tx.bank_transactions.list_allocations(transaction_id):
+        earlier_minor = totals[row.thread_id].amount_minor if row.thread_id in totals else 0
+        totals[row.thread_id] = row._replace(amount_minor=earlier_minor + row.amount_minor)
+    return [row for row in totals.values() if row.amount_minor]
+
+
+def find_sales(tx: Transaction, text: str) -> list[bytes]:
+    """Return the IDs of the sales whose payment references, or those of their collective invoices, are in a text."""
+    references = find_payment_references(text)
+    named = [row.thread_id for reference in references for row in tx.orders.list_by_payment_reference(reference)]
+    return named + [
+        thread for reference in references for thread in tx.trade_accounts.list_collective_orders(reference)
+    ]
+
+
+def _record(
+    mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
+) -> str:
+    """Send the order's event and return the outcome."""
+    number = len(_list_recorded(order, row))
+    noon_ms = parse_date_ms(row.booked_on) + DAY_MS // 2  # the same date in nearly every time zone
+    is_refund = row.amount_minor < 0 and not row.is_reversal
+    reported = ReportedTransaction(
+        PAYMENT_ID_PREFIX + row.id + (f"/{number}" if number else ""),
+        -amount_minor if is_refund else amount_minor,
+        row.currency,
+        PaymentKind.TRANSFER.value,
+        max(0, min(noon_ms, mailbox.context.env.now_ms())),
+    )
+    if is_refund:
+        # The debit may be an unmarked reversal, and a discount could not be undone by reopening it.
+        recording.record_refund(mailbox, thread_id, reported, keep_price=True)
+        return REFUNDED
+    outcome = recording.record_payment(mailbox, thread_id, reported, order)
+    return REVERSED if amount_minor < 0 else outcome.value
+
+
+def _list_recorded(order: OrderState, row: BankTransactionRow) -> list[int]:
+    """Return the amounts that an order has from a transaction, including corrections."""
+    return [item.amount_minor for item in order.payments if item.payment_id.split("/")[0] == PAYMENT_ID_PREFIX + row.id]
+
+
+def _build_row(statement: BankStatement, entry: StatementEntry) -> BankTransactionRow:
+    return BankTransactionRow(
+        id="",
+        booked_on=entry.booked_on.isoformat(),
+        amount_minor=entry.amount_minor,
+        currency=entry.currency,
+        remittance=entry.text,
+        name=entry.name,
+        iban=entry.iban,
+        bank_reference=entry.bank_reference,
+        is_reversal=entry.is_reversal,
+        format=statement.format,
+        account=statement.account,
+        closing_minor=statement.closing_minor,
+        status=TransactionStatus.REVIEW.value,
+        review_reason="",
+    )
+
+
+def _plan_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]) -> dict[bytes, int] | ReviewReason:
+    """Return how much of a transaction belongs to each of the orders that it names, or why that is doubtful."""
+    recorded = {thread_id: _list_recorded(order, row) for thread_id, order in orders.items()}
+    if any(recorded.values()):  # before a restore from backup
+        shares = {thread_id: sum(amounts) for thread_id, amounts in recorded.items() if sum(amounts)}
+        return shares if sum(shares.values()) == row.amount_minor else ReviewReason.POSSIBLE_DUPLICATE
+    if len(orders) > 1 and (invoiced := _list_collective_shares(row, orders)) is not None:
+        return _split_collective_payment(row, orders, invoiced)
+    if len(orders) > 1:
+        shares = {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
+        is_exact = all(shares.values()) and sum(shares.values()) == row.amount_minor
+        has_currency = all(order.currency == row.currency for order in orders.values())
+        return shares if is_exact and has_currency else ReviewReason.SEVERAL_ORDERS
+    ((thread_id, order),) = orders.items()
+    payments = [payment for payment in order.payments if payment.currency == row.currency]
+    is_own_currency = row.currency == order.currency
+    balance_minor = order.balance_due_minor if is_own_currency else -order.foreign_balances.get(row.currency, 0)
+    by_hand = [payment.amount_minor for payment in payments if not payment.payment_id]
+    if row.amount_minor in by_hand or (row.amount_minor > max(balance_minor, 0) and sum(by_hand) > 0):
+        return ReviewReason.RECORDED_BY_HAND
+    if row.amount_minor < 0:
+        imported = [payment.amount_minor for payment in payments if payment.payment_id.startswith(PAYMENT_ID_PREFIX)]
+        is_expected = -row.amount_minor in imported if row.is_reversal else row.amount_minor == balance_minor
+        if not is_expected:
+            return ReviewReason.UNEXPECTED_DEBIT
+    return {thread_id: row.amount_minor}
+
+
+def _list_collective_shares(row: BankTransactionRow, orders: dict[bytes, OrderState]) -> dict[bytes, int] | None:
+    """Return what each order still owes on the collective invoices that a credit names, if it names nothing else."""
+    references, shares = set(find_payment_references(row.remittance)), {}
+    for thread_id, order in orders.items():
+        named = [
+            invoice
+            for invoice in order.invoices
+            if "collective" in invoice.body and invoice.body.get("account", {}).get("reference") in references
+        ]
+        if not named or row.amount_minor < 0 or order.currency != row.currency:
+            return None
+        owed_minor = sum(status.get_uncredited_minor(order, invoice) - invoice.prepaid_minor for invoice in named)
+        open_minor = sum(minor for _, minor in status.list_open_invoices(order))
+        shares[thread_id] = max(0, min(owed_minor, open_minor, order.balance_due_minor))
+    return shares
+
+
+def _split_collective_payment(
+    row: BankTransactionRow, orders: dict[bytes, OrderState], owed: dict[bytes, int]
+) -> dict[bytes, int] | ReviewReason:
+    """Spread a payment over a collective invoice's orders, oldest first. An overpayment is left to a person."""
+    if row.amount_minor > sum(owed.values()):
+        return ReviewReason.SEVERAL_ORDERS
+    is_partial = row.amount_minor < sum(owed.values())
+    if is_partial and any(not payment.payment_id for order in orders.values() for payment in order.payments):
+        return ReviewReason.RECORDED_BY_HAND
+    left_minor, shares = row.amount_minor, {}
+    for thread_id, owed_minor in owed.items():
+        if share_minor := min(left_minor, owed_minor):
+            shares[thread_id], left_minor = share_minor, left_minor - share_minor
+    return shares

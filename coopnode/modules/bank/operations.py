@@ -1,0 +1,211 @@
+"""RPC operations on bank statements and transfer files."""
+
+from __future__ import annotations
+
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_minor, format_money, parse_price_input
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.bank import matching, views
+from coopnode.modules.bank.matching import ReviewReason
+from coopnode.modules.bank.models import BankStatement
+from coopnode.modules.bank.rpc_schemas import (
+    PAGE_SIZE,
+    UNBALANCED_STATEMENT,
+    AssignBankTransaction,
+    BankImportReport,
+    BankTransactionList,
+    BankTransactionView,
+    ExportTransfers,
+    IgnoreBankTransaction,
+    ImportBankStatements,
+    ListBankTransactions,
+    RecordBankTransactions,
+    RecordingResult,
+    ReopenBankTransaction,
+    StatementSummary,
+    TransactionStatus,
+    TransferFile,
+)
+from coopnode.modules.bank.tables import BankTransactionRow
+from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.orders.operations import find_order
+from coopnode.sales.payments import transfers
+from coopnode.sales.payments.recording import PaymentOutcome, load_sale
+from coopnode.sales.payments.status import OPEN_STATUSES
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderFilter
+
+BATCH_SIZE = 50
+"""Each payment is a signed order event, so a large statement is recorded in steps that let other work through."""
+
+
+def import_statements(
+    tx: Transaction, context: NodeContext, request: ImportBankStatements
+) -> tuple[BankImportReport, PostCommit]:
+    """Store a file's new entries, and record the first batch of those that name an order."""
+    require_can_send(context)
+    for statement in request.statements:
+        if statement.difference_minor and not request.ignore_balances:
+            raise InvalidInputError(
+                "Nothing was imported. {reason} The file may be incomplete or edited; download it again.",
+                reason=_describe_balances(statement),
+                code=UNBALANCED_STATEMENT,
+            )
+    # Files that were joined together may repeat a whole statement.
+    statements = list(dict.fromkeys(request.statements))
+    entry_count, distinct_count = (
+        sum(len(item.entries) for item in items) for items in (request.statements, statements)
+    )
+    rows, duplicate_count = matching.store_new_entries(tx, statements)
+    result, post_commit = record_transactions(tx, context, RecordBankTransactions())
+    return BankImportReport(
+        statements=[
+            StatementSummary(item.format, item.account, len(item.entries), _describe_balances(item))
+            for item in statements
+        ],
+        matched_count=result.matched_count,
+        review_count=result.review_count + sum(row.review_reason != ReviewReason.QUEUED for row in rows),
+        exceptions=result.exceptions,
+        has_queued=result.has_queued,
+        duplicate_count=duplicate_count + entry_count - distinct_count,
+        unrelated_count=distinct_count - len(rows) - duplicate_count,
+        pending_count=sum(statement.pending_count for statement in request.statements),
+    ), post_commit
+
+
+def record_transactions(
+    tx: Transaction, context: NodeContext, _: RecordBankTransactions
+) -> tuple[RecordingResult, PostCommit]:
+    """Record a batch of queued transactions, including any that an interrupted import has left."""
+    require_can_send(context)
+    mailbox, table = MessageBox(tx, context), tx.bank_transactions
+    queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
+    batch = queued[:BATCH_SIZE]
+    matched = [row for row in batch if matching.record_transaction(mailbox, row)]
+    exceptions = [
+        views.build_allocation_view(tx, allocation, row.currency)
+        for row in matched
+        for allocation in table.list_allocations(row.id)
+        if allocation.outcome != PaymentOutcome.PAID
+    ]
+    return RecordingResult(
+        len(matched), len(batch) - len(matched), exceptions, len(queued) > BATCH_SIZE
+    ), mailbox.post_commit
+
+
+def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTransactions) -> BankTransactionList:
+    """Return a page of imported transactions."""
+    builder, counts = views.TransactionViewBuilder(MessageBox(tx, context)), tx.bank_transactions.count_by_status()
+    rows = tx.bank_transactions.list_by_status(request.status.value, PAGE_SIZE, max(0, request.offset))
+    return BankTransactionList(
+        [builder.build(row) for row in rows], {status.value: counts.get(status, 0) for status in TransactionStatus}
+    )
+
+
+def assign_transaction(
+    tx: Transaction, context: NodeContext, request: AssignBankTransaction
+) -> tuple[BankTransactionView, PostCommit]:
+    """Record all or part of a transaction under review on a sale."""
+    mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
+    left_minor = row.amount_minor - sum(item.amount_minor for item in tx.bank_transactions.list_allocations(row.id))
+    if request.expected_minor not in (None, left_minor):
+        raise InvalidInputError("This transaction has changed since you viewed it. Review it and try again.")
+    amount_minor = parse_price_input(request.amount, row.currency) if request.amount.strip() else abs(left_minor)
+    if not 0 < amount_minor <= abs(left_minor):
+        raise InvalidInputError(
+            "Enter an amount above zero and up to {limit}.", limit=format_money(abs(left_minor), row.currency)
+        )
+    if not request.order.strip():
+        raise InvalidInputError("Enter an order number.")
+    thread_id = find_order(tx, request.order, OrderSide.SELLER).thread_id
+    matching.allocate(
+        mailbox, row, thread_id, load_sale(mailbox, thread_id), amount_minor if left_minor > 0 else -amount_minor
+    )
+    return _finish(mailbox, row.id)
+
+
+def ignore_transaction(
+    tx: Transaction, context: NodeContext, request: IgnoreBankTransaction
+) -> tuple[BankTransactionView, PostCommit]:
+    """Set aside what is left of a transaction under review."""
+    row = _require_under_review(tx, request.transaction)
+    tx.bank_transactions.set_status(row.id, TransactionStatus.IGNORED.value)
+    return _finish(MessageBox(tx, context), row.id)
+
+
+def reopen_transaction(
+    tx: Transaction, context: NodeContext, request: ReopenBankTransaction
+) -> tuple[BankTransactionView, PostCommit]:
+    """Undo a transaction's allocations with correcting entries, and return it to review."""
+    mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
+    for allocation in matching.list_current_allocations(tx, row.id):
+        order = load_sale(mailbox, allocation.thread_id)
+        matching.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)
+    tx.bank_transactions.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REOPENED.value)
+    return _finish(mailbox, row.id)
+
+
+def export_transfers(tx: Transaction, context: NodeContext, request: ExportTransfers) -> TransferFile:
+    """Return a pain.001 file for this member's purchases."""
+    settings, unpaid = load_invoice_settings(tx), OrderFilter(OrderSide.BUYER.value, payment_statuses=OPEN_STATUSES)
+    holder = request.account_holder or settings.account_holder or settings.name or context.config.name
+    account = request if request.iban else settings
+    debtor = transfers.parse_party(holder, account.iban, request.bic or account.bic)
+    rows = [find_order(tx, text, OrderSide.BUYER) for text in request.orders]
+    if request.whole_cart:
+        rows += [other for row in rows if row.cart_id for other in tx.orders.list_by_cart(row.cart_id)]
+    rows = rows or tx.orders.search(unpaid, tx.orders.count(unpaid), sort="date")
+    thread_ids = [row.thread_id for row in rows if row.side == OrderSide.BUYER]
+    return transfers.build_transfer_file(MessageBox(tx, context), thread_ids, debtor, request.execution_date)
+
+
+def _describe_balances(statement: BankStatement) -> Message:
+    if statement.opening_minor is None or statement.closing_minor is None:
+        return Message("It has no opening and closing balance to check against.")
+    opening, closing, difference = (
+        format_minor(minor, statement.currency)
+        for minor in (statement.opening_minor, statement.closing_minor, abs(statement.difference_minor or 0))
+    )
+    if not statement.difference_minor:
+        return Message("The entries add up from {opening} to {closing}.", opening=opening, closing=closing)
+    return Message(
+        "The entries do not add up from {opening} to {closing}: they are off by {difference}.",
+        opening=opening,
+        closing=closing,
+        difference=difference,
+    )
+
+
+def _require_transaction(tx: Transaction, transaction_id: str) -> BankTransactionRow:
+    row = tx.bank_transactions.get(transaction_id.strip().lower())
+    if row is None:
+        raise NotFoundError("There is no bank transaction '{text}'.", text=truncate_input(transaction_id))
+    return row
+
+
+def _require_under_review(tx: Transaction, transaction_id: str) -> BankTransactionRow:
+    row = _require_transaction(tx, transaction_id)
+    if row.status != TransactionStatus.REVIEW:
+        raise InvalidInputError("This transaction is already settled. Reopen it to change that.")
+    return row
+
+
+def _finish(mailbox: MessageBox, transaction_id: str) -> tuple[BankTransactionView, PostCommit]:
+    row = _require_transaction(mailbox.tx, transaction_id)
+    return views.TransactionViewBuilder(mailbox).build(row), mailbox.post_commit
+
+
+OPERATIONS = (
+    mutation(ImportBankStatements, import_statements),
+    mutation(RecordBankTransactions, record_transactions),
+    query(ListBankTransactions, list_transactions),
+    mutation(AssignBankTransaction, assign_transaction),
+    mutation(IgnoreBankTransaction, ignore_transaction),
+    mutation(ReopenBankTransaction, reopen_transaction),
+    query(ExportTransfers, export_transfers),
+)

@@ -1,0 +1,61 @@
+"""Detect the format of a bank statement file and read it."""
+
+from __future__ import annotations
+
+import codecs
+import re
+
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.modules.bank.camt_reader import read_camt
+from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
+from coopnode.modules.bank.models import BankStatement
+
+MAX_FILE_BYTES = 20 * 1024 * 1024
+_MAX_LINES, _MAX_LINE_CHARS = 1_000_000, 256 * 1024
+_MT940_BALANCE = re.compile(r"^:60[FM]?:", re.MULTILINE)
+_CSV_SYNTAX = re.compile(r'[;,\t|"]')
+
+
+def read_statements(data: bytes, layout: CsvLayout) -> list[BankStatement]:
+    """Return the statements in a camt.053, MT940 or CSV file. *layout* applies only to CSV.
+
+    Raises:
+        CsvLayoutError: The columns or formats of a CSV file have to be specified.
+        InvalidInputError: The file is damaged, too large or not a statement. No part of it is returned.
+    """
+    if len(data) > MAX_FILE_BYTES:
+        raise InvalidInputError(
+            "This file is larger than {limit} MB. Export a shorter period.", limit=MAX_FILE_BYTES >> 20
+        )
+    try:
+        if data.startswith((b"PK\x03\x04", b"%PDF")):
+            raise ParseError("it is an archive, a spreadsheet or a PDF; unpack it or export it in another format")
+        text = _decode(data)
+        if text.lstrip().startswith("<"):
+            return read_camt(data)
+        blocks = (text[end - _MAX_LINE_CHARS : end] for end in range(_MAX_LINE_CHARS, len(text), _MAX_LINE_CHARS))
+        if text.count("\n") > _MAX_LINES or any("\n" not in block and "\r" not in block for block in blocks):
+            raise ParseError("it is not a camt.053, MT940 or CSV file")
+        if _is_mt940(text):
+            from coopnode.modules.bank.mt940_reader import read_mt940
+
+            return read_mt940(text)
+        return [read_csv(text, layout)]
+    except ParseError as error:
+        raise InvalidInputError("This file cannot be read as a bank statement: {reason}.", reason=error) from error
+
+
+def _is_mt940(text: str) -> bool:
+    """Check the preamble too, because a payer can write a whole statement into a CSV file's remittance text."""
+    preamble, tag, _ = text.partition(":20:")
+    return bool(tag) and not _CSV_SYNTAX.search(preamble) and _MT940_BALANCE.search(text) is not None
+
+
+def _decode(data: bytes) -> str:
+    """Decode text. A wrong legacy code page can garble names, but not amounts or references."""
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return data.decode("utf-16", errors="replace")
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        return data.decode("cp1252", errors="replace")

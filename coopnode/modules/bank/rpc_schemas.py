@@ -1,0 +1,187 @@
+"""Requests and results of the RPC operations on bank statements and transfer files."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from msgspec import Struct
+
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import RpcRequest
+from coopnode.modules.bank.models import BankStatement
+
+PAGE_SIZE = 50
+UNBALANCED_STATEMENT = "unbalanced_statement"
+"""The error code of an import that `ignore_balances` would allow."""
+
+
+class TransactionStatus(StrEnum):
+    """What has become of an imported transaction."""
+
+    REVIEW = "review"
+    """All or part of it awaits a person's decision."""
+    MATCHED = "matched"
+    IGNORED = "ignored"
+    """A person has decided that the rest of it does not belong to an order."""
+
+
+class AllocationView(Struct):
+    """A part of a transaction that is recorded on an order."""
+
+    order: str
+    """The order's ID."""
+    number: str
+    amount: PriceSchema
+    outcome: str
+    """A `PaymentOutcome`, "reversed" or "refunded"."""
+    description: Message
+
+
+class OrderSuggestion(Struct):
+    """An order that a transaction may belong to."""
+
+    order: str
+    number: str
+    customer: str
+    balance_due: PriceSchema
+    evidence: list[Message]
+
+
+class BankTransactionView(Struct):
+    """An imported transaction."""
+
+    id: str
+    booked_on: str
+    amount: PriceSchema
+    """Negative for a debit."""
+    unallocated: PriceSchema
+    name: str
+    iban: str
+    text: str
+    status: TransactionStatus
+    review_reason: str
+    explanation: Message | None
+    """Why it needs review."""
+    allocations: list[AllocationView]
+    suggestions: list[OrderSuggestion]
+
+
+class StatementSummary(Struct):
+    """A statement in an imported file."""
+
+    format: str
+    account: str
+    entry_count: int
+    balance_check: Message
+
+
+class RecordingResult(Struct):
+    """What became of transactions that name an order."""
+
+    matched_count: int
+    review_count: int
+    exceptions: list[AllocationView]
+    """What was recorded but did not simply pay an order in full."""
+    has_queued: bool
+    """Whether `RecordBankTransactions` has more to do."""
+
+
+class BankImportReport(RecordingResult):
+    """The result of an import. Once nothing is queued, the counts cover each entry of the file."""
+
+    statements: list[StatementSummary]
+    duplicate_count: int
+    """Imported before."""
+    unrelated_count: int
+    """Debits that concern no order, and entries of zero. They are not stored."""
+    pending_count: int
+    """Not booked yet. A later statement has them."""
+
+    def add(self, result: RecordingResult) -> None:
+        """Include the result of a later `RecordBankTransactions`."""
+        self.matched_count += result.matched_count
+        self.review_count += result.review_count
+        self.exceptions += result.exceptions
+        self.has_queued = result.has_queued
+
+
+class RecordBankTransactions(RpcRequest[RecordingResult], tag="bank.record"):
+    """Record the next batch of imported transactions on the orders that they name."""
+
+
+class ImportBankStatements(RpcRequest[BankImportReport], tag="bank.import"):
+    """Store and match all entries of one file, or none. Then call `RecordBankTransactions` while any are queued."""
+
+    is_long_running = True
+    statements: list[BankStatement]
+    ignore_balances: bool = False
+    """Import even if the entries do not add up to a statement's closing balance."""
+
+
+class BankTransactionList(Struct):
+    """Up to PAGE_SIZE transactions, newest first."""
+
+    transactions: list[BankTransactionView]
+    counts: dict[str, int]
+    """The number of all transactions with each status."""
+
+
+class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
+    """List imported transactions."""
+
+    status: TransactionStatus = TransactionStatus.REVIEW
+    offset: int = 0
+
+
+class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
+    """Record a transaction under review on a sale: a credit as a payment, a debit as a refund or a reversal."""
+
+    transaction: str
+    order: str
+    amount: str = ""
+    """The part to record, without a sign. By default, all that is left."""
+    expected_minor: int | None = None
+    """The unallocated amount shown to the user. If it has changed since, nothing is recorded."""
+
+
+class IgnoreBankTransaction(RpcRequest[BankTransactionView], tag="bank.ignore"):
+    """Decide that the rest of a transaction under review does not belong to any order."""
+
+    transaction: str
+
+
+class ReopenBankTransaction(RpcRequest[BankTransactionView], tag="bank.reopen"):
+    """Take a transaction off its orders and return it to review."""
+
+    transaction: str
+
+
+class TransferView(Struct):
+    """One transfer in a pain.001 file."""
+
+    order: str
+    name: str
+    iban: str
+    amount: PriceSchema
+
+
+class TransferFile(Struct):
+    """A pain.001 file and what it pays."""
+
+    xml: str
+    transfers: list[TransferView]
+
+
+class ExportTransfers(RpcRequest[TransferFile], tag="bank.transfers"):
+    """Return a pain.001 file for this member's unpaid purchases. The account defaults to the invoice settings."""
+
+    orders: list[str]
+    """Order numbers or IDs; empty for all unpaid purchases."""
+    whole_cart: bool = False
+    """Include the orders that were checked out together with these."""
+    account_holder: str = ""
+    iban: str = ""
+    bic: str = ""
+    execution_date: str = ""
+    """Such as 2026-12-31. By default, today."""

@@ -1,0 +1,160 @@
+"""Views of imported transactions, with suggestions for those under review."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from functools import cached_property
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import Message
+from coopnode.modules.bank import matching
+from coopnode.modules.bank.duplicates import normalize_text
+from coopnode.modules.bank.matching import ReviewReason
+from coopnode.modules.bank.rpc_schemas import AllocationView, BankTransactionView, OrderSuggestion, TransactionStatus
+from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders.loading import reduce_thread
+from coopnode.sales.payments import status
+from coopnode.sales.payments.recording import PaymentOutcome
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderFilter, OrderRow
+
+MAX_SUGGESTIONS = 3
+MAX_CANDIDATES = 1_000
+"""Only this many unpaid orders are considered for suggestions, since each has to be loaded."""
+_REFERENCE_FRAGMENT_CHARS = 6
+"""One typo leaves at least this many consecutive characters of a reference intact."""
+_EXPLANATIONS: dict[str, Message] = {
+    ReviewReason.QUEUED: Message("The import has not finished. If it was interrupted, import the file again."),
+    ReviewReason.NO_REFERENCE: Message("Its text has no payment reference that belongs to one of your orders."),
+    ReviewReason.POSSIBLE_DUPLICATE: Message(
+        "A similar transaction was imported from another file. Ignore this one if it is the same."
+    ),
+    ReviewReason.RECORDED_BY_HAND: Message(
+        "The order has an amount that was entered by hand. Ignore this transaction if it is the same money."
+    ),
+    ReviewReason.SEVERAL_ORDERS: Message("It names several orders but differs from their total. Assign it in parts."),
+    ReviewReason.BATCH: Message("The bank has combined several transfers without their amounts. Assign it in parts."),
+    ReviewReason.UNEXPECTED_DEBIT: Message("This debit matches neither an imported payment nor a refund that is due."),
+    ReviewReason.NOT_RECORDED: Message("The order did not accept it. Assign it to try again and see why."),
+    ReviewReason.REMAINDER: Message("Part of it is not assigned yet."),
+    ReviewReason.REOPENED: Message("You returned it to review."),
+}
+_EVIDENCE = {
+    "reference": Message("similar reference"),
+    "number": Message("order or invoice number"),
+    "amount": Message("same amount"),
+    "name": Message("similar name"),
+}
+_OUTCOMES: dict[str, Message] = {
+    PaymentOutcome.PAID: Message("The order is paid."),
+    PaymentOutcome.PARTIAL: Message("Partly paid. The rest is still due."),
+    PaymentOutcome.OVERPAID: Message("Overpaid. The excess is due as a refund."),
+    PaymentOutcome.ORDER_CLOSED: Message("The order is canceled. The payment is due as a refund."),
+    PaymentOutcome.OTHER_CURRENCY: Message("Paid in another currency. It does not count and is due as a refund."),
+    PaymentOutcome.DUPLICATE: Message("The order already had this transaction."),
+    matching.REVERSED: Message("The bank reversed the payment. It was taken off the order."),
+    matching.REFUNDED: Message("Recorded as a refund."),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class _Candidate:
+    row: OrderRow
+    customer: str
+    balance_minor: int
+    amounts_minor: frozenset[int]
+    numbers: re.Pattern[str]
+    """Matches the order number and the invoice numbers, with any punctuation."""
+
+
+class TransactionViewBuilder:
+    """Builds views of transactions. Loads the unpaid orders at most once."""
+
+    def __init__(self, mailbox: MessageBox) -> None:
+        self._mailbox = mailbox
+        self._catalog = CatalogReader(mailbox.tx, mailbox.context)
+
+    def build(self, row: BankTransactionRow) -> BankTransactionView:
+        """Return a transaction's view."""
+        allocations = matching.list_current_allocations(self._mailbox.tx, row.id)
+        unallocated_minor = row.amount_minor - sum(allocation.amount_minor for allocation in allocations)
+        return BankTransactionView(
+            id=row.id,
+            booked_on=row.booked_on,
+            amount=PriceSchema.from_minor(row.amount_minor, row.currency),
+            unallocated=PriceSchema.from_minor(unallocated_minor, row.currency),
+            name=row.name,
+            iban=row.iban,
+            text=row.remittance,
+            status=TransactionStatus(row.status),
+            review_reason=row.review_reason,
+            explanation=_EXPLANATIONS.get(row.review_reason),
+            allocations=[build_allocation_view(self._mailbox.tx, item, row.currency) for item in allocations],
+            suggestions=self._suggest_orders(row, unallocated_minor) if row.status == TransactionStatus.REVIEW else [],
+        )
+
+    def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
+        """Return the orders that a transaction names, or else the unpaid ones that fit it best."""
+        tx = self._mailbox.tx
+        named = [tx.orders.get(thread_id, OrderSide.SELLER) for thread_id in matching.find_sales(tx, row.remittance)]
+        if named:
+            return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
+        text, payer, scored = normalize_text(row.remittance), _split_name(row.name), []
+        for candidate in self._unpaid if amount_minor > 0 else ():
+            reference, size = candidate.row.payment_reference[4:], _REFERENCE_FRAGMENT_CHARS
+            customer = _split_name(candidate.customer)
+            clues = (
+                (4, "reference", any(reference[i : i + size] in text for i in range(len(reference) - size + 1))),
+                (4, "number", candidate.numbers.search(row.remittance)),
+                (2, "amount", candidate.row.currency == row.currency and amount_minor in candidate.amounts_minor),
+                (1, "name", customer and payer and (customer <= payer or payer <= customer)),
+            )
+            if score := sum(weight for weight, _, is_found in clues if is_found):
+                scored.append((score, candidate, [_EVIDENCE[name] for _, name, is_found in clues if is_found]))
+        scored.sort(key=lambda item: -item[0])
+        return [_build_suggestion(candidate, evidence) for _, candidate, evidence in scored[:MAX_SUGGESTIONS]]
+
+    @cached_property
+    def _unpaid(self) -> list[_Candidate]:
+        unpaid = OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES)
+        return [self._load(row) for row in self._mailbox.tx.orders.search(unpaid, MAX_CANDIDATES)]
+
+    def _load(self, row: OrderRow) -> _Candidate:
+        order = reduce_thread(self._mailbox.load_thread(row.thread_id))
+        balance_minor = row.total_minor if order is None else order.balance_due_minor
+        due_minor = balance_minor if order is None else status.get_amount_due_minor(order)
+        numbers = [row.number, *(invoice.number for invoice in (order.invoices if order else ()))]
+        patterns = [r"\W*".join(parts) for number in numbers if (parts := re.findall(r"[^\W_]+", number))]
+        return _Candidate(
+            row,
+            row.customer or ("" if row.for_guest else self._catalog.get_member_name(row.member_id)),
+            balance_minor,
+            frozenset({balance_minor, due_minor}),
+            re.compile(rf"(?<![0-9])(?:{'|'.join(patterns) or '(?!)'})(?![0-9])", re.IGNORECASE),
+        )
+
+
+def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, currency: str) -> AllocationView:
+    """Return an allocation with what it did to its order at the time."""
+    order, order_id = tx.orders.get(allocation.thread_id, OrderSide.SELLER), allocation.thread_id.hex()
+    return AllocationView(
+        order_id,
+        (order.number if order else "") or order_id[:8],
+        PriceSchema.from_minor(allocation.amount_minor, currency),
+        allocation.outcome,
+        _OUTCOMES[allocation.outcome],
+    )
+
+
+def _build_suggestion(candidate: _Candidate, evidence: list[Message]) -> OrderSuggestion:
+    row, order_id = candidate.row, candidate.row.thread_id.hex()
+    balance = PriceSchema.from_minor(candidate.balance_minor, row.currency)
+    return OrderSuggestion(order_id, row.number or order_id[:8], candidate.customer, balance, evidence)
+
+
+def _split_name(name: str) -> set[str]:
+    return set(re.findall(r"\w{2,}", name.casefold()))

@@ -1,0 +1,182 @@
+"""A company's purchases, their approval, and the spend overview."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.schemas import Json
+from coopnode.modules.companies import purchases, spend, users
+from coopnode.modules.companies.account_pages import settings_pages
+from coopnode.modules.companies.account_pages.frame import CompanyPage, respond_with_file
+from coopnode.modules.companies.purchases import ORDERS_PATH
+from coopnode.modules.companies.tables import CompanyRole, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.cart import estimate
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.schemas import PostalAddress, SellerCartSchema
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import Form
+from coopnode.web.api.catalog import parse_int_param
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.shop.account.session import BuyerAuth
+
+PAGE_SIZE, MAX_PAGE = 20, 10_000
+_DECISIONS = (PurchaseStatus.ORDERED, PurchaseStatus.REJECTED, PurchaseStatus.WITHDRAWN)
+_SPEND_ROLES = CompanyRole.ACCOUNTS_PAYABLE | CompanyRole.APPROVER | CompanyRole.ADMINISTRATOR
+_YEAR_MS = 365 * 86_400_000
+
+
+def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the route of the company's first page."""
+
+    def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
+        page = parse_int_param(request, "page", 1, 1, MAX_PAGE)
+        rows = [
+            row for row in tx.companies.list_purchases(access.company.account_id) if purchases.can_view(access, row)
+        ]
+        rows.sort(key=lambda row: row.status is not PurchaseStatus.PENDING)
+        shown = rows[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
+        orders = spend.list_orders(MessageBox(tx, auth.node.context), catalog, shown)
+        return {
+            "purchases": [
+                (row, purchases.load_request(row), [order for purchase, order in orders if purchase is row])
+                for row in shown
+            ],
+            "page": page,
+            "page_size": PAGE_SIZE,
+            "total": len(rows),
+        }
+
+    async def show(request: web.Request, session: BuyerSession) -> web.Response:
+        """List the purchases, those that await approval first. A buyer without a company can register one."""
+        if session.access is None:
+            return await settings_pages.show_registration(auth, request, session)
+        return await CompanyPage(auth, COMPANY_PATH, "orders", build).show(request, session)
+
+    yield auth.page_route(COMPANY_PATH, show)
+
+
+def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of one purchase."""
+    node, context = auth.node, auth.node.context
+
+    def estimate_again(
+        tx: Transaction, catalog: CatalogReader, access: CompanyAccess, draft: SellerOrderDraft, site: PostalAddress
+    ) -> SellerCartSchema | None:
+        """Return what a draft would cost today, unless its price was negotiated or is for a pickup route."""
+        if draft.price_limit is None or draft.offer_id or draft.stops:
+            return None
+        items = tuple(CartItem(draft.seller, sku, quantity) for sku, quantity in draft.items)
+        cart = ShoppingCart(items, {draft.seller: draft.price_limit.shipping_method})
+        destination = {name: value for name in ("country", "region", "postcode") if (value := getattr(site, name))}
+        parts = estimate.estimate_cart(tx, context, cart, destination, customer_id=access.company.customer_id)
+        return estimate.build_seller_cart(parts[0], catalog) if len(parts) == 1 else None
+
+    def build_drafts(
+        tx: Transaction, catalog: CatalogReader, access: CompanyAccess, purchase: PurchaseRow
+    ) -> Iterator[Json]:
+        content = purchases.load_request(purchase)
+        for draft in content.drafts:
+            terms, current = SellerTerms(tx, context, draft.seller), None
+            if purchase.status is PurchaseStatus.PENDING:
+                current = estimate_again(tx, catalog, access, draft, content.shipping_address or PostalAddress())
+            yield {
+                "seller_name": catalog.get_member_name(draft.seller),
+                "limit": draft.price_limit,
+                "current": current,
+                "lines": [
+                    (sku, (terms.get_listing(sku) or {}).get("title", sku), quantity) for sku, quantity in draft.items
+                ],
+            }
+
+    def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
+        purchase, mailbox = purchases.require_purchase(tx, access, _get_number(request)), MessageBox(tx, context)
+        content, orders = purchases.load_request(purchase), spend.list_orders(mailbox, catalog, [purchase])
+        is_live = bool(orders and purchase.encrypted_token)
+        return {
+            "purchase": purchase,
+            "remaining": parse_int_param(request, "remaining", -1, 0, MAX_PAGE),
+            "content": content,
+            "drafts": [] if orders else list(build_drafts(tx, catalog, access, purchase)),
+            "orders": [spend.add_details(mailbox, order) for _purchase, order in orders],
+            "reasons": purchases.explain_pending(tx, context, purchase),
+            "access_token": purchases.get_access_token(context, purchase) if is_live else "",
+        }
+
+    async def decide(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Approve, reject or withdraw a request."""
+        if form.get("decision") not in _DECISIONS:
+            raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")
+        user_id, number, status = session.user.user_id, _get_number(request), PurchaseStatus(form["decision"])
+        comment = form.get("comment", "").strip()
+        await node.run_action(lambda tx: purchases.decide_purchase(tx, context, user_id, number, status, comment))
+        return see_other(f"{ORDERS_PATH}/{number}")
+
+    async def download_invoices(request: web.Request, session: BuyerSession) -> web.Response:
+        """Download a purchase's invoices."""
+
+        def build_zip(tx: Transaction) -> bytes:
+            purchase = purchases.require_purchase(
+                tx, users.require_access(tx, session.user.user_id), _get_number(request)
+            )
+            mailbox = MessageBox(tx, context)
+            return spend.build_invoice_zip(mailbox, spend.list_orders(mailbox, CatalogReader(tx, context), [purchase]))
+
+        return respond_with_file(await node.read(build_zip), "invoices.zip", "application/zip")
+
+    page = CompanyPage(auth, ORDERS_PATH + "/{number:[0-9]{1,9}}", "order", build)
+    yield from (
+        page.route,
+        page.form_route("", decide),
+        auth.page_route(f"{page.path}/invoices.zip", download_invoices),
+    )
+
+
+def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the spend overview and its downloads."""
+    node, context = auth.node, auth.node.context
+
+    def get_period(request: web.Request) -> dict[str, str]:
+        """Return the URL's first and last month, where empty means no bound. Raises InvalidInputError."""
+        defaults_ms = {"from": context.env.now_ms() - _YEAR_MS, "to": context.env.now_ms()}
+        period = {name: request.query.get(name, spend.get_month(time_ms)) for name, time_ms in defaults_ms.items()}
+        for month in period.values():
+            if not re.fullmatch("([0-9]{4}-(0[1-9]|1[0-2]))?", month):
+                raise InvalidInputError("'{text}' is not a month. Write it like 2027-01.", text=truncate_input(month))
+        return period
+
+    def list_orders(tx: Transaction, access: CompanyAccess, request: web.Request) -> list[spend.PurchasedOrder]:
+        mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+        return spend.list_period_orders(mailbox, catalog, access.company.account_id, *get_period(request).values())
+
+    def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
+        return {"summaries": spend.summarize_spend(list_orders(tx, access, request)), "form": get_period(request)}
+
+    async def download(request: web.Request, session: BuyerSession) -> web.Response:
+        """Download the period's orders as CSV, or their invoices."""
+        is_csv = request.path.endswith(".csv")
+
+        def build_file(tx: Transaction) -> bytes:
+            mailbox = MessageBox(tx, context)
+            orders = list_orders(tx, users.require_access(tx, session.user.user_id, _SPEND_ROLES), request)
+            return spend.build_csv(mailbox, orders).encode() if is_csv else spend.build_invoice_zip(mailbox, orders)
+
+        name, media_type = ("spend.csv", "text/csv") if is_csv else ("invoices.zip", "application/zip")
+        return respond_with_file(await node.read(build_file), name, media_type)
+
+    yield CompanyPage(auth, f"{COMPANY_PATH}/spend", "spend", build, _SPEND_ROLES).route
+    yield auth.page_route(f"{COMPANY_PATH}/spend.csv", download)
+    yield auth.page_route(f"{COMPANY_PATH}/invoices.zip", download)
+
+
+def _get_number(request: web.Request) -> int:
+    return int(request.match_info["number"])

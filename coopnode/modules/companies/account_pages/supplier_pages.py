@@ -1,0 +1,61 @@
+"""A company's trade accounts with its suppliers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.modules.companies import suppliers
+from coopnode.modules.companies.account_pages.frame import CompanyPage
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.users import CompanyAccess
+from coopnode.modules.trade_accounts import views
+from coopnode.modules.trade_accounts.notifications import SUPPLIERS_PATH
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import Form
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.shop.account.session import BuyerAuth
+
+_ROLES = CompanyRole.APPROVER | CompanyRole.ACCOUNTS_PAYABLE | CompanyRole.ADMINISTRATOR
+
+
+def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the suppliers page."""
+    context = auth.node.context
+
+    def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
+        rows = tx.trade_accounts.list_by_customer(access.company.customer_id)
+        accounts = views.build_account_list(tx, context, rows).accounts
+        # If this node's member is the seller, the row has terms even though the account belongs to another site.
+        elsewhere = {row.seller.hex() for row in rows if row.home != context.member_id}
+        own = [view for view in accounts if view.seller not in elsewhere]
+        return {
+            "accounts": own,
+            "elsewhere": [
+                (view.seller_name, view.candidate == context.member_id.hex()) for view in accounts if view not in own
+            ],
+            "candidates": {view.candidate: view.candidate_name for view in own if view.candidate},
+            "sellers": views.list_other_sellers(context, catalog, accounts),
+        }
+
+    async def confirm_move(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Let the trade accounts follow to the member `site`."""
+        await auth.node.run_action(
+            lambda tx: suppliers.confirm_move(tx, context, session.user.user_id, form.get("site", ""))
+        )
+        return see_other(SUPPLIERS_PATH, done="saved")
+
+    async def apply(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Apply to the selected sellers."""
+        arguments = session.user.user_id, form.get("sellers", "").split(), form.get("text", "")
+        await auth.node.run_action(lambda tx: suppliers.apply_to_sellers(tx, context, *arguments))
+        return see_other(SUPPLIERS_PATH, done="applied")
+
+    page = CompanyPage(auth, SUPPLIERS_PATH, "suppliers", build, _ROLES)
+    yield page.route
+    yield page.form_route("/move", confirm_move, fresh=True)
+    yield page.form_route("", apply)

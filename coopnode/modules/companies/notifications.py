@@ -1,0 +1,60 @@
+"""Queue emails to the users of a company account."""
+
+from __future__ import annotations
+
+from coopnode.common import i18n
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.modules.companies.tables import CompanyRole, CompanyUserRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.guests import emails
+from coopnode.sales.orders import buyer_automation
+from coopnode.sales.orders.notifications import get_access_token
+from coopnode.storage import Transaction
+
+
+def queue_email(
+    tx: Transaction, context: NodeContext, user: CompanyUserRow, subject: Message, text: Message, path: str
+) -> None:
+    """Queue an email in the user's language that ends with a link to *path*, if this node can send email."""
+    with i18n.use_locale(user.language):
+        email = emails.QueuedEmail(user.email, user.language, subject.translate(), text.translate(), path)
+    emails.queue_email(tx, context, email)
+
+
+def notify_administrators(
+    tx: Transaction,
+    context: NodeContext,
+    account_id: int,
+    subject: Message,
+    text: Message,
+    path: str = "/account/company/settings",
+) -> None:
+    """Email all administrators of a company, as `queue_email` does."""
+    for user in tx.companies.list_users(account_id):
+        if user.user_id is not None and CompanyRole.ADMINISTRATOR in user.roles:
+            queue_email(tx, context, user, subject, text, path)
+
+
+def notify_approvers(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
+    """Email the approvers if a seller's event after the first *seen_count* asks for more than a purchase covers."""
+    tx, purchase = mailbox.tx, mailbox.tx.companies.get_purchase(checkout_id)
+    if purchase is None:
+        return
+    thread_id = order.history[0].message.thread_id
+    events = [event for event in order.history if event.side is OrderSide.SELLER][seen_count:]
+    if order.status is OrderStatus.QUOTED and any(event.kind is OrderEventKind.QUOTE for event in events):
+        limit = tx.orders.get_price_limit(thread_id)
+        if limit is not None and buyer_automation.find_authorized_method(order, limit) is not None:
+            return
+    elif order.pending_amendment is None or not any(event.is_proposal for event in events):
+        return
+    subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
+    text = Message("A seller proposes other prices, quantities or terms for this order. Accept or cancel it:")
+    path = f"/order/{get_access_token(tx, mailbox.context, checkout_id)}"
+    for user in tx.companies.list_users(purchase.account_id):
+        if user.user_id is not None and CompanyRole.APPROVER in user.roles and user.email != purchase.requester:
+            queue_email(tx, mailbox.context, user, subject, text, path)

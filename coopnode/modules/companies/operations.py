@@ -1,0 +1,39 @@
+"""RPC operations with which a node's operator oversees the company accounts that it hosts."""
+
+from __future__ import annotations
+
+from coopnode.common.errors import NotFoundError, truncate_input
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.companies import transfer, users
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.sales.guests.rpc_schemas import CloseCompany, HostedCompanies, HostedCompany, ListCompanies
+from coopnode.storage import Transaction
+
+
+def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompanies) -> HostedCompanies:
+    """Return the companies whose home this node is, by name."""
+    return HostedCompanies(
+        [
+            HostedCompany(
+                company.customer_id.hex(),
+                company.name,
+                [user.email for user in users.list_active_users(tx, company.account_id, CompanyRole.ADMINISTRATOR)],
+                tx.companies.get_last_purchase_number(company.account_id),
+            )
+            for company in tx.companies.list_all()
+        ]
+    )
+
+
+def close_company(tx: Transaction, context: NodeContext, request: CloseCompany) -> tuple[HostedCompanies, PostCommit]:
+    """Delete a company's account as its administrator could. Raises NotFoundError."""
+    for company in tx.companies.list_all():
+        if company.customer_id.hex() == request.company:
+            post_commit = transfer.delete_company(tx, context, company)
+            return list_companies(tx, context, ListCompanies()), post_commit
+    raise NotFoundError("No company on this site has the ID '{id}'.", id=truncate_input(request.company))
+
+
+OPERATIONS = (query(ListCompanies, list_companies), mutation(CloseCompany, close_company))

@@ -1,0 +1,391 @@
+"""The one way in which a company orders: check the role and the limits, then order or ask for approval.
+
+An approval covers each seller's total as the requester saw it. That total becomes the order's price limit, so a seller
+who now asks for more gets no order until the new price is accepted as well (`accept_change`).
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from datetime import UTC, datetime
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from coopnode.accounts.buyers import saved_details
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_money
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.modules.companies import registration, spend, users
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.users import CompanyAccess
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import compute_quote_total
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.pricing_inputs import require_orderable
+from coopnode.sales.orders import customers
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.schemas import PostalAddress
+from coopnode.storage import Transaction
+
+ORDERS_PATH = f"{users.COMPANY_PATH}/orders"
+MAX_ORDER_NUMBER_BYTES, MAX_NOTE_CHARS, MAX_PENDING_PER_USER = 100, 1_000, 50
+UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
+UNPLACED_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED)
+_ENCRYPTION_LABEL = "purchase token"
+
+
+class PurchaseRequest(Struct, frozen=True):
+    """What a user wants to order for their company."""
+
+    drafts: tuple[SellerOrderDraft, ...]
+    shipping_address: PostalAddress | None = None
+    """None for pickup. See `get_site`."""
+    cost_center: str = ""
+    """Required if the company has any."""
+    purchase_order_number: str = ""
+    """Empty to have one assigned."""
+    note: str = ""
+    """For the approver; not sent to sellers."""
+    request_fields: dict[str, Any] = {}
+    """Further fields of each quote request, such as `language`. They must survive JSON."""
+
+    @property
+    def totals(self) -> dict[str, int]:
+        """The sum of the price limits in minor units, by currency."""
+        totals: Counter[str] = Counter()
+        for draft in self.drafts:
+            if draft.price_limit is not None:
+                totals[draft.price_limit.currency] += max(draft.price_limit.max_total_minor, 0)
+        return dict(totals)
+
+
+def get_site(tx: Transaction, account_id: int, site_id: int = 0) -> PostalAddress:
+    """Return one of a company's delivery sites, or its default for 0. Raises InvalidInputError."""
+    sites = saved_details.list_addresses(tx, account_id)
+    site = sites.get(site_id or next(iter(sites), 0))
+    if site is None:
+        raise InvalidInputError("Choose one of your company's delivery sites.")
+    return site
+
+
+def submit_purchase(
+    tx: Transaction,
+    context: NodeContext,
+    user_id: int,
+    access_token: str,
+    request: PurchaseRequest,
+    *,
+    is_approved: bool = False,
+) -> tuple[PurchaseRow, PostCommit]:
+    """Order for the user's company, or ask its approvers if a limit is exceeded. The result's `status` says which.
+
+    *access_token* is an idempotency key: a second call returns the first purchase. *is_approved* skips the limits and
+    the choice of a cost center, for an order that the company's own procurement system has approved.
+
+    Raises:
+        NodeError: The user may not order for a company (403), or the request is invalid. The caller must roll back.
+    """
+    access, cart_id = users.require_access(tx, user_id, CompanyRole.REQUESTER), checkout.hash_access_token(access_token)
+    account_id, existing = access.company.account_id, tx.companies.get_purchase(cart_id)
+    if existing is not None and existing.account_id == account_id:
+        return existing, PostCommit()
+    if existing is not None or tx.orders.list_by_cart(cart_id):
+        raise InvalidInputError("The form was invalid and nothing was ordered. Open your cart and try again.")
+    check_request(tx, context, access, request, needs_cost_center=not is_approved)
+    number = tx.companies.get_last_purchase_number(account_id) + 1
+    purchase = PurchaseRow(
+        cart_id,
+        account_id,
+        number,
+        PurchaseStatus.PENDING,
+        access.user.email,
+        request.purchase_order_number or f"PO-{number:05}",
+        request.cost_center,
+        created_at_ms=context.env.now_ms(),
+        decided_by="",
+        decided_at_ms=0,
+        comment="",
+        content=msgspec.json.encode(request),
+        encrypted_token=keystore.encrypt_secret(
+            context.keys, access_token.encode(), _ENCRYPTION_LABEL, context.env.random_bytes
+        ),
+    )
+    if is_approved or not list_approval_reasons(tx, context, access, request.totals, request.cost_center):
+        return _send_orders(tx, context, access.company, purchase)
+    _request_approval(tx, context, access, purchase)
+    return purchase, PostCommit()
+
+
+def list_approval_reasons(
+    tx: Transaction,
+    context: NodeContext,
+    access: CompanyAccess,
+    totals: Mapping[str, int],
+    cost_center: str,
+    changed: PurchaseRow | None = None,
+) -> list[Message]:
+    """Return the limits that a purchase of *totals* (minor units by currency) would exceed.
+
+    An amount in another currency than the company's cannot be compared, and therefore exceeds every limit. With
+    *changed*, the totals replace those of that purchase, in the month in which it counts.
+    """
+    company, user = access.company, access.user
+    budget_minor = tx.companies.list_cost_centers(company.account_id).get(cost_center)
+    own_minor = center_minor = 0
+    if user.monthly_limit_minor is not None or budget_minor is not None:
+        month = spend.get_month(context.env.now_ms() if changed is None else changed.decided_at_ms)
+        for purchase, spent_minor in _iter_month_spend(tx, company, month):
+            if changed is not None and purchase.number == changed.number:
+                continue
+            own_minor += spent_minor if purchase.requester == user.email else 0
+            center_minor += spent_minor if purchase.cost_center == cost_center else 0
+    limits = (
+        (user.order_limit_minor, 0, Message("Over the limit per order")),
+        (user.monthly_limit_minor, own_minor, Message("Over the monthly limit")),
+        (budget_minor, center_minor, Message("Over the cost center's monthly budget")),
+    )
+    return [
+        reason
+        for limit_minor, used_minor, reason in limits
+        if limit_minor is not None
+        and (
+            limit_minor == 0
+            or totals.keys() - {company.currency}
+            or used_minor + totals.get(company.currency, 0) > limit_minor
+        )
+    ]
+
+
+def explain_pending(tx: Transaction, context: NodeContext, purchase: PurchaseRow) -> list[Message]:
+    """Return the limits that a pending purchase exceeds now, for its approvers."""
+    company = tx.companies.get(purchase.account_id)
+    for user in users.list_active_users(tx, purchase.account_id):
+        if company is not None and user.email == purchase.requester and purchase.status is PurchaseStatus.PENDING:
+            totals = load_request(purchase).totals
+            return list_approval_reasons(tx, context, CompanyAccess(company, user), totals, purchase.cost_center)
+    return []
+
+
+def decide_purchase(
+    tx: Transaction, context: NodeContext, user_id: int, number: int, status: PurchaseStatus, comment: str = ""
+) -> tuple[PurchaseRow, PostCommit]:
+    """Approve (ORDERED) or reject a pending purchase as an approver, or withdraw it as its requester.
+
+    Raises:
+        NodeError: The user may not (403), it was already decided (409), or it can no longer be ordered. The caller must
+            roll back, which leaves it pending.
+    """
+    is_withdrawal = status is PurchaseStatus.WITHDRAWN
+    access = users.require_access(tx, user_id, users.ALL_ROLES if is_withdrawal else CompanyRole.APPROVER)
+    purchase = require_purchase(tx, access, number)
+    if purchase.status is not PurchaseStatus.PENDING:
+        raise NodeError("This request has already been decided. Nothing was changed.", status=409, code="decided")
+    if is_withdrawal != (purchase.requester == access.user.email):
+        if is_withdrawal:
+            raise NodeError("Only the requester can withdraw a request.", status=403, code="not_requester")
+        raise NodeError("Another approver must decide on your own request.", status=403, code="own_request")
+    purchase = replace(
+        purchase,
+        status=status,
+        decided_by=access.user.email,
+        decided_at_ms=context.env.now_ms(),
+        comment=comment[:MAX_NOTE_CHARS],
+    )
+    if not is_withdrawal:
+        _notify_requester(tx, context, purchase)
+    if status is PurchaseStatus.ORDERED:
+        return _send_orders(tx, context, access.company, purchase)
+    tx.companies.save_purchase(purchase)
+    return purchase, PostCommit()
+
+
+def accept_change(
+    tx: Transaction,
+    context: NodeContext,
+    user_id: int,
+    number: int,
+    thread_id: str,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+) -> tuple[None, PostCommit]:
+    """Accept a seller's quote (PLACE_ORDER) or amendment (ACCEPT_AMENDMENT) that the purchase did not cover.
+
+    An approver may, except for their own purchase. The requester may if the new total needs no approval. *fields* are
+    those of `checkout.submit_buyer_event`. Raises NodeError.
+    """
+    access = users.require_access(tx, user_id, CompanyRole.APPROVER | CompanyRole.REQUESTER)
+    purchase = require_purchase(tx, access, number)
+    access_token = get_access_token(context, purchase)
+    if purchase.requester != access.user.email:
+        users.require_access(tx, user_id, CompanyRole.APPROVER)
+    else:
+        totals = _sum_proposed_totals(MessageBox(tx, context), purchase)
+        reasons = list_approval_reasons(tx, context, access, totals, purchase.cost_center, purchase)
+        if reasons:
+            raise NodeError("Another approver must decide on your own request.", status=403, code="own_request")
+    return checkout.submit_buyer_event(tx, context, access_token, thread_id, kind, fields, is_approved=True)
+
+
+def can_view(access: CompanyAccess, purchase: PurchaseRow) -> bool:
+    """Return whether a user may see a purchase. A mere requester sees only their own."""
+    is_entitled = purchase.requester == access.user.email or access.has_role(~CompanyRole.REQUESTER)
+    return purchase.account_id == access.company.account_id and is_entitled
+
+
+def require_purchase(tx: Transaction, access: CompanyAccess, number: int) -> PurchaseRow:
+    """Return a purchase that the user may see. Raises NotFoundError."""
+    purchase = tx.companies.find_purchase(access.company.account_id, number)
+    if purchase is None or not can_view(access, purchase):
+        raise NotFoundError("Order not found.")
+    return purchase
+
+
+def load_request(purchase: PurchaseRow) -> PurchaseRequest:
+    """Return what was requested."""
+    return msgspec.json.decode(purchase.content, type=PurchaseRequest)
+
+
+def get_access_token(context: NodeContext, purchase: PurchaseRow) -> str:
+    """Return the access token of a purchase's checkout, or "" if it was made on another node."""
+    try:
+        return keystore.decrypt_secret(context.keys, purchase.encrypted_token, _ENCRYPTION_LABEL).decode()
+    except keystore.SecretDecryptionError:
+        return ""
+
+
+def check_request(
+    tx: Transaction, context: NodeContext, access: CompanyAccess, request: PurchaseRequest, *, needs_cost_center: bool
+) -> None:
+    """Raise InvalidInputError for what would otherwise fail only after an approver has spent time on it."""
+    centers, order_number = tx.companies.list_cost_centers(access.company.account_id), request.purchase_order_number
+    if needs_cost_center and (centers or request.cost_center) and request.cost_center not in centers:
+        raise InvalidInputError("Choose one of your company's cost centers.")
+    if not order_number.isprintable() or len(order_number.encode()) > MAX_ORDER_NUMBER_BYTES:
+        raise InvalidInputError(
+            "'{text}' cannot be a purchase order number. Use one line of at most {limit} characters.",
+            text=truncate_input(order_number),
+            limit=MAX_ORDER_NUMBER_BYTES,
+        )
+    if not 0 < len(request.drafts) <= checkout.MAX_SELLERS_PER_CHECKOUT:
+        raise InvalidInputError(
+            "A cart must contain items from 1 to {limit} shops.", limit=checkout.MAX_SELLERS_PER_CHECKOUT
+        )
+    customer = _build_customer(access.company, access.user.email, request)
+    customers.prepare_customer(MessageBox(tx, context), customer, is_guest=True)
+    for draft in request.drafts:
+        require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
+
+
+def _build_customer(company: CompanyRow, email: str, request: PurchaseRequest) -> dict[str, Any]:
+    customer = {
+        "name": company.name,
+        "email": email,
+        "phone": company.phone,
+        "vat_id": company.vat_id,
+        "peppol": company.peppol,
+        "billing_address": msgspec.to_builtins(registration.get_details(company).address),
+        "shipping_address": msgspec.to_builtins(request.shipping_address),
+    }
+    return {name: value for name, value in customer.items() if value}
+
+
+def _send_orders(
+    tx: Transaction, context: NodeContext, company: CompanyRow, purchase: PurchaseRow
+) -> tuple[PurchaseRow, PostCommit]:
+    purchase = replace(purchase, status=PurchaseStatus.ORDERED, decided_at_ms=context.env.now_ms())
+    request, access_token = load_request(purchase), get_access_token(context, purchase)
+    if not access_token:
+        raise InvalidInputError("This request can no longer be ordered. Ask the requester to submit it again.")
+    tx.companies.save_purchase(purchase)
+    tx.buyer_accounts.add_checkout(company.account_id, purchase.cart_id, purchase.decided_at_ms)
+    order_notifications.save_access_token(tx, context, purchase.cart_id, access_token)
+    _is_new, post_commit = checkout.check_out(
+        tx,
+        context,
+        access_token,
+        request.drafts,
+        _build_customer(company, purchase.requester, request),
+        {"country": company.country, **request.request_fields, "purchase_order_number": purchase.purchase_order_number},
+        verified_email=purchase.requester,
+        company=company,
+    )
+    return purchase, post_commit
+
+
+def _request_approval(tx: Transaction, context: NodeContext, access: CompanyAccess, purchase: PurchaseRow) -> None:
+    approvers = users.list_active_users(tx, purchase.account_id, CompanyRole.APPROVER)
+    approvers = [user for user in approvers if user.email != purchase.requester]
+    if not approvers:
+        raise InvalidInputError(
+            "This order needs approval, but your company has no other approver. Ask an administrator to add one."
+        )
+    pending = tx.companies.list_purchases(purchase.account_id, PurchaseStatus.PENDING)
+    if sum(row.requester == access.user.email for row in pending) >= MAX_PENDING_PER_USER:
+        raise InvalidInputError(
+            "{limit} of your requests await approval. Withdraw one first.", limit=MAX_PENDING_PER_USER
+        )
+    tx.companies.save_purchase(purchase)
+    total = " + ".join(format_money(minor, currency) for currency, minor in load_request(purchase).totals.items())
+    subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
+    text = Message("{email} asks you to approve an order of {total}:", email=purchase.requester, total=total or "?")
+    for approver in approvers:
+        users.queue_email(tx, context, approver, subject, text, f"{ORDERS_PATH}/{purchase.number}")
+
+
+def _notify_requester(tx: Transaction, context: NodeContext, purchase: PurchaseRow) -> None:
+    if purchase.status is PurchaseStatus.ORDERED:
+        subject = Message("Approved: {number}", number=purchase.purchase_order_number)
+        text = Message("{email} has approved your request, and it was sent to the sellers:", email=purchase.decided_by)
+    else:
+        subject = Message("Rejected: {number}", number=purchase.purchase_order_number)
+        text = Message("{email} has rejected your request. Nothing was ordered:", email=purchase.decided_by)
+    for user in users.list_active_users(tx, purchase.account_id):
+        if user.email == purchase.requester:
+            users.queue_email(tx, context, user, subject, text, f"{ORDERS_PATH}/{purchase.number}")
+
+
+def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Iterator[tuple[PurchaseRow, int]]:
+    """Yield the purchases that were ordered in a month ("2027-01", UTC), with their cost in the company's currency."""
+    start_ms = int(datetime.fromisoformat(f"{month}-01").replace(tzinfo=UTC).timestamp()) * 1_000
+    for purchase in tx.companies.list_purchases(company.account_id, PurchaseStatus.ORDERED, start_ms):
+        if spend.get_month(purchase.decided_at_ms) != month:
+            continue
+        rows = tx.orders.list_by_cart(purchase.cart_id)
+        spent_minor = 0 if rows else load_request(purchase).totals.get(company.currency, 0)  # an imported one
+        for row in rows:
+            if row.status in UNSOLD_STATUSES:
+                continue
+            # An order that is not yet placed can still be placed automatically, up to its price limit.
+            limit = tx.orders.get_price_limit(row.thread_id) if row.status in UNPLACED_STATUSES else None
+            limit_minor = limit.max_total_minor if limit is not None and limit.currency == company.currency else 0
+            spent_minor += max(limit_minor, row.total_minor if row.currency == company.currency else 0)
+        yield purchase, spent_minor
+
+
+def _sum_proposed_totals(mailbox: MessageBox, purchase: PurchaseRow) -> dict[str, int]:
+    """Return the most that a purchase can cost, by currency, if all open quotes and amendments are accepted."""
+    totals: Counter[str] = Counter()
+    for row in mailbox.tx.orders.list_by_cart(purchase.cart_id):
+        order = order_operations.load_order(mailbox, row.thread_id)
+        if order.pending_amendment is not None:
+            totals[order.currency] += order.pending_amendment.body["total_minor"]
+        elif order.status is OrderStatus.QUOTED and order.quote is not None:
+            methods = range(len(order.quote["shipping_methods"]))
+            totals[order.currency] += max(compute_quote_total(order.quote, index).total_minor for index in methods)
+        elif order.status is OrderStatus.REQUESTED:
+            if (limit := mailbox.tx.orders.get_price_limit(row.thread_id)) is not None and limit.currency:
+                totals[limit.currency] += limit.max_total_minor
+        elif order.status not in UNSOLD_STATUSES:
+            totals[order.currency] += row.total_minor
+    return dict(totals)

@@ -1,0 +1,113 @@
+"""Admin pages for inventory feeds: sources, status and run history.
+
+Manual runs continue in the background, while dry runs are awaited. Credentials are write-only.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _, translate_message
+from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
+from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, GetFeedWebhook, ListFeeds, PauseFeed, RemoveFeed
+from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
+
+FEEDS_PATH = "/admin/feeds"
+RUNS_SHOWN = 30
+_NAME_PATTERN = "{name:[a-z0-9-]+}"
+_FIELDS = ("name", "source", "kind", "missing_policy")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for managing inventory feeds."""
+    node = admin.node
+
+    async def list_feeds(request: web.Request) -> web.StreamResponse:
+        """List the inventory feeds, with a form to add one."""
+        return await render_list(request, {}, "")
+
+    async def render_list(
+        request: web.Request, form: Form, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        result = await node.execute(ListFeeds())
+        values = {
+            "feeds": result.feeds,
+            "form_values": {name: form.get(name, "") for name in _FIELDS},
+            "error_message": error_message,
+            "kinds": get_source_labels(),
+            "missing_policies": get_missing_policy_labels(),
+        }
+        return await admin.render_page(request, "admin/feeds.html", lambda *_: values, status=status)
+
+    async def add_feed(request: web.Request, form: Form) -> web.StreamResponse:
+        """Add an inventory feed and start its first run."""
+        name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
+        try:
+            # The browser may be remote, so it must not gain access to this machine's files or local network.
+            await node.execute(
+                AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+            )
+        except NodeError as error:
+            return await render_list(request, form, translate_message(error), 400)
+        node.feeds.wake(name, FeedTrigger.MANUAL)
+        return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
+
+    async def show_feed(request: web.Request) -> web.StreamResponse:
+        """Show an inventory feed and the log of its runs."""
+        return await render_feed(request)
+
+    async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
+        feed = await node.execute(GetFeedLog(request.match_info["name"], RUNS_SHOWN))
+        webhook = await node.execute(GetFeedWebhook(feed.name))
+        values = {"feed": feed, "preview": preview, "webhook": webhook}
+        return await admin.render_page(request, "admin/feed.html", lambda *_: values)
+
+    async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:
+        """Apply the form's `action` to an inventory feed: preview, run, accept, pause, resume or remove.
+
+        "accept" runs the feed and approves the changes that a safety check held back.
+        """
+        name, action = request.match_info["name"], form.get("action", "")
+        if action == "preview":
+            return await render_feed(request, await node.feeds.run(name, FeedTrigger.MANUAL, dry_run=True))
+        if action in ("run", "accept"):
+            node.feeds.wake(name, FeedTrigger.MANUAL, accept=action == "accept")
+            return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
+        if action in ("pause", "resume"):
+            await node.execute(PauseFeed(name, paused=action == "pause"))
+            node.feeds.wake()
+            return see_other(f"{FEEDS_PATH}/{name}")
+        if action == "remove":
+            await node.execute(RemoveFeed(name))
+            return see_other(FEEDS_PATH, done="feed_removed")
+        raise InvalidInputError("Unknown form action.")
+
+    yield admin.page_route(FEEDS_PATH, list_feeds, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(FEEDS_PATH, add_feed, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed, Permission.PRODUCTS_WRITE)
+    yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action, Permission.PRODUCTS_WRITE)
+
+
+def get_source_labels() -> dict[str, str]:
+    """Return the labels for the kinds of source that an inventory feed can read."""
+    return {
+        "": _("File URL"),
+        FeedKind.WOOCOMMERCE: "WooCommerce",
+        FeedKind.SHOPIFY: "Shopify",
+        FeedKind.ODOO: "Odoo",
+    }
+
+
+def get_missing_policy_labels() -> dict[str, str]:
+    """Return the labels of the options for handling listings that disappear from a feed's source."""
+    return {
+        MissingProductPolicy.REMOVE: _("Delete the products"),
+        MissingProductPolicy.SOLD_OUT: _("Mark the products as sold out"),
+        MissingProductPolicy.KEEP: _("Keep the products unchanged"),
+    }

@@ -1,0 +1,298 @@
+"""Compare a feed's draft (its staged, unpublished records) with the catalog, run the safety checks and publish.
+
+A feed changes or removes only the records that it imported. A product that cannot be read is not removed but paused: it
+is taken off sale until it can be read again, because its old price and stock may be wrong.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from functools import reduce
+from itertools import chain
+
+from msgspec import structs
+
+from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.importers.diff import ImportDiff
+from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
+from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.inventory.importers.plan import diff_listings
+from coopnode.inventory.rpc_schemas import FinishImport
+from coopnode.modules.feeds.download import FetchResult
+from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
+from coopnode.modules.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus
+from coopnode.modules.feeds.safety_checks import FeedImpact, check_impact
+from coopnode.modules.feeds.shop_product_validator import get_product_id
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft, load_own_records
+
+RemovedKeys = list[tuple[str, bytes]]
+"""(collection, key) of records that are no longer in the source."""
+_PRICE_KEY = b"price_minor"
+"""A byte string in every encoded listing that has a price. Searching for it is faster than decoding."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedPlan:
+    """The changes that one sync of a feed would make, including those that the seller may have to confirm."""
+
+    run: FeedRunResult
+    impact: FeedImpact
+    removed: RemovedKeys
+    paused: list[bytes]
+    """The keys of the listings to take off sale."""
+
+    @property
+    def can_publish(self) -> bool:
+        """Whether the changes may be published: this is not a dry run, and they need no confirmation."""
+        return self.run.status in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED)
+
+
+def plan_feed_run(
+    tx: Transaction,
+    context: NodeContext,
+    feed: FeedConfig,
+    run: FeedRunResult,
+    source: FetchResult,
+    doubts: list[Message],
+    *,
+    accepted: FeedImpact | None,
+    dry_run: bool,
+) -> FeedPlan:
+    """Compare a feed's staged records with the published catalog and run the safety checks. Writes nothing."""
+    report = source.report
+    is_incremental = source.shop_sync is not None and source.shop_sync.is_incremental
+    removed = [] if feed.missing_policy is MissingProductPolicy.KEEP else _find_removed(tx, feed, source)
+    removed_listings = [key for collection, key in removed if collection == LISTING]
+    removed_skus = set(removed_listings)
+    removed_locations = [
+        key for collection, key in removed if collection == STOCK and _sku_from_key(key) not in removed_skus
+    ]
+    diff, impact = _compare_draft(tx, context, removed_listings, removed_locations)
+    paused = _find_paused(tx, context, feed, source, removed_skus)
+    previous_count = tx.feeds.count_owned_records(feed.name, LISTING)
+    # An incremental sync sees only changed prices and quantities, so it can overestimate the impact but never
+    # underestimate it. If it is held, a full sync decides.
+    current_count = previous_count - len(removed_listings) if is_incremental else report.imported
+    impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings) + len(paused))
+    preview = diff.to_preview()
+    impact = replace(impact, doubts=list(map(_get_doubt_id, doubts)))
+    confirmed = {*_load_confirmed_doubts(tx, feed), *(accepted.doubts if accepted else ())}
+    open_doubts = [doubt for doubt in doubts if _get_doubt_id(doubt) not in confirmed]
+    reasons = [*open_doubts, *filter(None, [check_impact(impact, accepted)])]
+    hold_reason = (None if is_incremental else _check_bad_rows(report)) or (reduce(_join, reasons) if reasons else None)
+    if dry_run:
+        status = FeedRunStatus.DRY_RUN
+    elif hold_reason or (is_incremental and _has_reassigned_skus(tx, feed, source)):
+        status = FeedRunStatus.NEEDS_CONFIRMATION
+    elif preview.new or preview.changed or preview.withdrawn or removed_listings or paused:
+        status = FeedRunStatus.PUBLISHED
+    else:
+        status = FeedRunStatus.UNCHANGED
+    warning = Message("Some products could not be read. Correct them in the source. The others were published.")
+    run = structs.replace(
+        run,
+        status=status,
+        read=report.imported,
+        new=preview.new,
+        changed=preview.changed,
+        removed=len(removed_listings) + preview.withdrawn,
+        paused=len(paused),
+        invalid=report.invalid,
+        skipped=report.skipped,
+        is_incremental=is_incremental,
+        error_message=hold_reason or (warning if report.invalid else None),
+        bad_rows=report.bad_rows,
+        differences=preview.differences,
+    )
+    return FeedPlan(run, impact, removed, paused)
+
+
+def apply_feed_plan(
+    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
+) -> PostCommit:
+    """Publish the records that a feed imported. The removed ones are deleted or marked sold out, as configured."""
+    if tx.feeds.get(feed.name) is None:
+        raise NotFoundError("The feed was removed during the run. Nothing was changed.")
+    confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
+    tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
+    tx.feeds.release_records(feed.name, plan.removed)
+    tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
+    tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
+    if plan.removed and source.shop_sync is None and _lacks_titles(tx):
+        feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
+    tx.pending_edits.add_to_draft(list(_removal_records(context, feed, plan.removed)))
+    tx.pending_edits.add_to_draft([(LISTING, key, WITHDRAWAL) for key in plan.paused])
+    _, post_commit = import_operations.finish_import(tx, context, FinishImport())
+    return post_commit
+
+
+def _get_doubt_id(doubt: Message) -> str:
+    """Identify a question regardless of the example that it quotes."""
+    return f"{doubt.id} {doubt.values.get('column', '')}"
+
+
+def _load_confirmed_doubts(tx: Transaction, feed: FeedConfig) -> list[str]:
+    return list(json.loads(tx.meta.get(CONFIRMED_DOUBTS_PREFIX + feed.name) or b"[]"))
+
+
+def _join(first: Message, second: Message) -> Message:
+    return Message("{first} {second}", first=first, second=second)
+
+
+def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
+    """Return the keys of previously imported records that are definitely no longer in the feed's source."""
+    shop = source.shop_sync
+    if shop is None:
+        is_kept = source.report.invalid or (feed.missing_policy is MissingProductPolicy.REMOVE and _is_price_list(tx))
+        return [] if is_kept else tx.feeds.list_missing_from_draft(feed.name)
+    if not shop.is_complete:
+        return []
+    # A product that cannot be parsed still exists.
+    protected_skus = (
+        tx.feeds.get_keys_for_products(feed.name, {get_product_id(remote_id) for remote_id in shop.errors})
+        if shop.errors
+        else set()
+    )
+    removed = [
+        owned for owned in tx.feeds.list_missing_from_draft(feed.name) if _sku_from_key(owned[1]) not in protected_skus
+    ]
+    if not shop.is_incremental:
+        return removed
+    synced_skus = tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
+    return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
+
+
+def _is_price_list(tx: Transaction) -> bool:
+    """Return whether the draft has neither names nor stock, so that it says nothing about what is missing from it."""
+    return _lacks_titles(tx) and next(tx.pending_edits.iter_draft(STOCK), None) is None
+
+
+def _lacks_titles(tx: Transaction) -> bool:
+    """Return whether the draft has listings, but no names. Such a source could not restore a product it deleted."""
+    has_rows = False
+    for _, _, value in tx.pending_edits.iter_draft(LISTING):
+        if value is None or decode_patch(value).has_title:
+            return False
+        has_rows = True
+    return has_rows
+
+
+def _find_paused(
+    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: set[bytes]
+) -> list[bytes]:
+    """Return the keys of the published listings that the source has, but that are unreadable or not for sale there."""
+    shop, stream = source.shop_sync, StreamId(context.member_id, STREAM_PUBLIC)
+    if shop is None and (not source.report.invalid or feed.missing_policy is MissingProductPolicy.KEEP):
+        return []
+    # An unreadable row of a file has no reliable SKU, so it may be any of the missing products.
+    missing = {
+        key for collection, key in tx.feeds.list_missing_from_draft(feed.name) if collection == LISTING
+    } - removed
+    if missing and shop is not None:
+        missing &= tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
+    return sorted(load_own_records(tx, stream, LISTING, list(missing)))
+
+
+def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> bool:
+    """Return whether a product took over the SKU of another product that this incremental sync did not fetch.
+
+    A full sync is then needed.
+    """
+    assert source.shop_sync is not None
+    for sku, remote_id in source.shop_sync.remote_ids.items():
+        origin = tx.feeds.get_origin(sku)
+        if origin is None or origin[0] != feed.name or origin[1] == remote_id:
+            continue
+        if get_product_id(origin[1]) not in source.shop_sync.product_ids:
+            return True
+    return False
+
+
+def _sku_from_key(key: bytes) -> bytes:
+    """Return the SKU in a listing or stock key."""
+    return key.partition(b"\0")[0]
+
+
+def _check_bad_rows(report: ImportReport) -> Message | None:
+    """Return a reason to block a sync if most rows are invalid, which suggests that the format has changed."""
+    rows = report.imported + report.invalid
+    if report.invalid * 2 <= rows:
+        return None
+    return Message("{count} of {total} rows could not be read.", count=report.invalid, total=rows)
+
+
+def _compare_draft(
+    tx: Transaction, context: NodeContext, removed: list[bytes], removed_locations: list[bytes]
+) -> tuple[ImportDiff, FeedImpact]:
+    """Compare a feed's imported, unpublished records with the catalog.
+
+    Returns the differences, and the counts that the safety checks need. `removed_locations` has the keys of removed
+    stock records whose listings still exist.
+    """
+    stream = StreamId(context.member_id, STREAM_PUBLIC)
+    diff, priced, price_drops, price_rises = ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
+    for pair in diff_listings(tx, context):
+        diff.add_listing(pair)
+        if pair.published == pair.drafted:
+            priced += pair.drafted is not None and _PRICE_KEY in pair.drafted
+            continue
+        before, after = _decode_price(pair.key, pair.published), _decode_price(pair.key, pair.drafted)
+        if before and after and before[1] == after[1]:
+            priced += 1
+            price_drops += 0 < before[0] >= 10 * after[0]
+            price_rises += 0 < 10 * before[0] <= after[0]
+    for key in removed:
+        published = tx.catalogs.get(stream, LISTING, key)
+        if published is not None:
+            diff.add_listing(RecordDiff(b"", key, published, None, is_in_draft=False))
+    stocked = sold_out = 0
+    quantities = (
+        RecordDiff(b"", key, tx.catalogs.get(stream, STOCK, key), None, is_in_draft=True) for key in removed_locations
+    )
+    for pair in chain(diff_draft(tx, stream, STOCK), quantities):
+        diff.add_stock(pair)
+        if _has_stock(pair.key, pair.published):
+            stocked += 1
+            sold_out += not _has_stock(pair.key, pair.drafted)
+    return diff, FeedImpact(
+        priced=priced, price_drops=price_drops, price_rises=price_rises, stocked=stocked, sold_out=sold_out
+    )
+
+
+def _has_stock(key: bytes, value: bytes | None) -> bool:
+    stock = {} if value is None else records.decode_record(STOCK, key, value)
+    return bool(stock.get("quantity_milli") or stock.get("available"))
+
+
+def _decode_price(key: bytes, value: bytes | None) -> tuple[int, str] | None:
+    listing = {} if value is None else records.decode_record(LISTING, key, value)
+    return (listing["price_minor"], listing["currency"]) if "price_minor" in listing else None
+
+
+def _removal_records(
+    context: NodeContext, feed: FeedConfig, removed: RemovedKeys
+) -> Iterator[tuple[str, bytes, bytes | None]]:
+    """Yield the catalog changes for listings and stock locations that have left the feed's source."""
+    if feed.missing_policy is MissingProductPolicy.REMOVE:
+        yield from ((collection, key, None) for collection, key in removed)
+        return
+    zero_stock = records.encode_record(
+        STOCK, records.make_stock_key("x"), {"quantity_milli": 0, "updated_at_ms": context.env.now_ms()}
+    )
+    listing_keys = {key for collection, key in removed if collection == LISTING}
+    stock_keys = [key for collection, key in removed if collection == STOCK]
+    # If the listing still exists, delete the location's stock record instead of showing it as zero.
+    yield from ((STOCK, key, zero_stock if _sku_from_key(key) in listing_keys else None) for key in stock_keys)
+    without_stock = listing_keys - {_sku_from_key(key) for key in stock_keys}
+    yield from ((STOCK, records.make_stock_key(key.decode()), zero_stock) for key in sorted(without_stock))

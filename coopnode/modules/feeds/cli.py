@@ -1,0 +1,358 @@
+"""The `coopnode feed` commands: inventory feeds from external systems."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.inventory_import import print_differences
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import CURRENCY
+from coopnode.common.errors import NodeError
+from coopnode.modules.feeds.rpc_schemas import (
+    AcceptFeedChanges,
+    AddFeed,
+    FeedView,
+    GetFeedLog,
+    GetFeedWebhook,
+    ListFeeds,
+    PauseFeed,
+    RemoveFeed,
+    ReportFeedSale,
+    RunFeed,
+)
+from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus
+
+CREDENTIALS_ENV_VAR = "COOPNODE_FEED_CREDENTIALS"
+_SHOP_KINDS = ("woocommerce", "shopify", "odoo")
+_RUN_STATUS_LABELS = {
+    FeedRunStatus.PUBLISHED: "published",
+    FeedRunStatus.UNCHANGED: "no changes",
+    FeedRunStatus.NEEDS_CONFIRMATION: "needs confirmation",
+    FeedRunStatus.FAILED: "failed",
+    FeedRunStatus.DRY_RUN: "dry run",
+}
+_SALE_STATUS_LABELS = {"reported": "delivered", "pending": "pending", "abandoned": "not delivered"}
+
+
+@click.group()
+@with_examples("coopnode feed add till /srv/till/stock.csv", "coopnode feed list", "coopnode feed log till")
+def feed() -> None:
+    """Sync your products from a file, URL or web shop."""
+
+
+@feed.command("add")
+@click.argument("name")
+@click.argument("source")
+@click.option(
+    "--kind", default="", help="file, directory, url, woocommerce, shopify or odoo. Default: inferred from the source."
+)
+@click.option(
+    "--interval", "interval_s", type=int, help="Polling interval in seconds. Default: 5 for files, otherwise 900."
+)
+@click.option(
+    "--missing",
+    "missing_policy",
+    default="remove",
+    show_default=True,
+    help="How to handle products missing from the source: remove, sold-out or keep.",
+)
+@click.option("--format", "format_name", default="auto", show_default=True, help="File format, as in `stock import`.")
+@click.option(
+    "--currency", default="", type=CURRENCY, help="Currency for prices without one. Default: the configured currency."
+)
+@click.option("--database", default="", help="Database name, if the Odoo server has several.")
+@click.option(
+    "--credentials", "prompt_credentials", is_flag=True, help="Prompt for credentials. Always on for web shops."
+)
+@click.option("--replace", is_flag=True, help="Replace an existing feed.")
+@json_option
+@with_examples(
+    "coopnode feed add till /srv/till/stock.csv --missing sold-out",
+    "coopnode feed add shop https://shop.example --kind woocommerce",
+)
+@pass_state
+def add_feed(
+    state: CliContext,
+    name: str,
+    source: str,
+    *,
+    kind: str,
+    interval_s: int | None,
+    missing_policy: str,
+    format_name: str,
+    currency: str,
+    database: str,
+    prompt_credentials: bool,
+    replace: bool,
+    as_json: bool,
+) -> None:
+    """Add the feed NAME, which reads from SOURCE.
+
+    SOURCE is a file, directory, URL or web shop. Credentials are prompted for or read from COOPNODE_FEED_CREDENTIALS,
+    and are stored encrypted.
+    """
+    result = state.execute(
+        AddFeed(
+            name,
+            source if source.startswith(("http://", "https://")) else str(Path(source).absolute()),
+            kind=kind,
+            interval_s=interval_s,
+            missing_policy=missing_policy,
+            format_name=format_name,
+            currency=currency,
+            database=database,
+            secret=_read_credentials(prompt=prompt_credentials or kind in _SHOP_KINDS),
+            replace=replace,
+        )
+    )
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"Added feed {name} for {result.source}. Preview it with `coopnode feed run {name} --dry-run`.")
+
+
+def _read_credentials(*, prompt: bool) -> str:
+    credentials = os.environ.get(CREDENTIALS_ENV_VAR, "")
+    if credentials or not prompt:
+        return credentials
+    if not (sys.stdin and sys.stdin.isatty()):
+        raise NodeError(
+            "This feed needs credentials. Run the command in a terminal, or set {variable}.",
+            variable=CREDENTIALS_ENV_VAR,
+        )
+    return str(click.prompt("Credentials (key:secret, or a token)", hide_input=True, err=True))
+
+
+@feed.command("list")
+@json_option
+@with_examples("coopnode feed list")
+@pass_state
+def list_feeds(state: CliContext, *, as_json: bool) -> None:
+    """List your feeds and their status."""
+    result = state.execute(ListFeeds())
+    if as_json:
+        output.print_json(result)
+        return
+    rows = [(view.name, view.kind, f"{view.listing_count:,}", _format_status(view)) for view in result.feeds]
+    if rows:
+        output.print_table(("feed", "kind", ">products", "status"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
+
+
+@feed.command("show")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed show till")
+@pass_state
+def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show a feed's settings and status, without credentials."""
+    result = state.execute(GetFeedLog(name, limit=1))
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"{name}: {result.kind}, {result.source}")
+    output.print_line(f"Polled every {result.interval_s} s; missing products: {result.missing_policy}")
+    output.print_line(f"Credentials: {'encrypted' if result.has_credentials else 'none'}")
+    output.print_line(
+        f"Imported: {output.pluralize(result.listing_count, 'product')}; status: {_format_status(result)}"
+    )
+
+
+@feed.command("run")
+@click.argument("name")
+@click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
+@json_option
+@with_examples("coopnode feed run till --dry-run", "coopnode feed run till")
+@pass_state
+def run_feed(state: CliContext, name: str, *, dry_run: bool, as_json: bool) -> None:
+    """Run a feed now and publish the changes."""
+    with output.show_progress("reading", None):
+        result = state.execute(RunFeed(name, dry_run=dry_run))
+    _print_run(name, result, as_json=as_json)
+
+
+@feed.command("accept")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed accept till")
+@pass_state
+def accept_feed_changes(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Confirm the changes that stopped a feed, and resume it."""
+    with output.show_progress("reading", None):
+        result = state.execute(AcceptFeedChanges(name))
+    _print_run(name, result, as_json=as_json)
+
+
+@feed.command("pause")
+@click.argument("name")
+@click.option("--resume", is_flag=True, help="Resume the feed.")
+@json_option
+@with_examples("coopnode feed pause till", "coopnode feed pause till --resume")
+@pass_state
+def pause_feed(state: CliContext, name: str, *, resume: bool, as_json: bool) -> None:
+    """Pause a feed. `feed run` still works."""
+    result = state.execute(PauseFeed(name, paused=not resume))
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"{'Resumed' if resume else 'Paused'} the feed {name}.")
+
+
+@feed.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed remove till")
+@pass_state
+def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a feed and its credentials, keeping its products."""
+    result = state.execute(RemoveFeed(name))
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(
+        f"Removed feed {name}. Its {output.pluralize(result.listing_count, 'product')} remain in your inventory."
+    )
+
+
+@feed.command("log")
+@click.argument("name")
+@click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 200), help="Number of runs to show.")
+@json_option
+@with_examples("coopnode feed log till")
+@pass_state
+def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) -> None:
+    """Show recent runs, errors and sales reported to the shop."""
+    result = state.execute(GetFeedLog(name, limit))
+    if as_json:
+        output.print_json(result)
+        return
+    rows = [
+        (
+            output.format_time(run.started_at_ms),
+            _format_run_scope(run),
+            _RUN_STATUS_LABELS[run.status],
+            run.new,
+            run.changed,
+            run.removed + run.paused,
+            run.invalid,
+        )
+        for run in result.runs
+    ]
+    if rows:
+        output.print_table(("time", "read", "result", ">new", ">changed", ">removed", ">invalid rows"), rows)
+        _print_problems(name, result.runs[0])
+    sale_rows = [
+        (
+            output.format_time(sale.sold_at_ms),
+            sale.sku,
+            f"{sale.quantity_change:+}",
+            _SALE_STATUS_LABELS[sale.status],
+            sale.remaining_stock,
+            sale.error_message,
+        )
+        for sale in result.sales
+    ]
+    if sale_rows:
+        output.print_table(("sold", "sku", ">quantity", "shop status", ">left", "note"), sale_rows)
+    output.print_line(f"{output.pluralize(len(rows), 'run')}.")
+
+
+@feed.command("webhook")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed webhook shop")
+@pass_state
+def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show the webhook URL that triggers an immediate run."""
+    result = state.execute(GetFeedWebhook(name))
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"URL: {result.url}")
+    if result.secret is not None:
+        output.print_line(f"Secret: {result.secret}")
+    output.print_note("Anyone with this URL can trigger a run of the feed, but nothing else.")
+
+
+@feed.command("report-sale")
+@click.argument("name")
+@click.argument("sku")
+@click.argument("quantity", type=click.IntRange(1, 1_000_000))
+@click.option("--location", default="", help="Stock location. Default: the main location.")
+@click.option(
+    "--reference", default="", help="Unique reference, such as a receipt number, so that the sale counts only once."
+)
+@json_option
+@with_examples(
+    "coopnode feed report-sale shop RYE-1KG 2", "coopnode feed report-sale shop RYE-1KG 2 --reference receipt-4711"
+)
+@pass_state
+def report_sale(
+    state: CliContext, name: str, sku: str, quantity: int, *, location: str, reference: str, as_json: bool
+) -> None:
+    """Deduct QUANTITY of SKU, sold elsewhere, from your web shop.
+
+    If the shop is unreachable, the node retries later.
+    """
+    sale = state.execute(ReportFeedSale(name, sku, quantity, location, reference))
+    if as_json:
+        output.print_json(sale)
+        return
+    if sale.status == "abandoned":
+        raise NodeError("{reason}", reason=sale.error_message)
+    if sale.status == "pending":
+        output.print_line(f"{name} has not been updated yet. The node keeps retrying; see `coopnode feed log {name}`.")
+    elif sale.remaining_stock is None:
+        output.print_line(f"{name} does not track stock for {sku}; nothing was changed.")
+    else:
+        output.print_line(f"{sku}: {sale.remaining_stock} left.")
+    if sale.error_message:
+        output.print_note(str(sale.error_message))
+
+
+def _print_run(name: str, run: FeedRunResult, *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(run)
+    else:
+        print_differences(run.differences)
+        output.print_line(
+            f"{_RUN_STATUS_LABELS[run.status].capitalize()}: {run.new} new, {run.changed} changed, "
+            f"{run.removed + run.paused} removed, of {output.pluralize(run.read, 'product')} read."
+        )
+        _print_problems(name, run)
+    if run.status is FeedRunStatus.FAILED:
+        raise NodeError("{reason}", reason=run.error_message)
+
+
+def _print_problems(name: str, run: FeedRunResult) -> None:
+    for message in run.bad_rows:
+        output.print_note(str(message))
+    if run.foreign_records:
+        output.print_note(f"{output.pluralize(run.foreign_records, 'record')} skipped: owned by another feed.")
+    if run.status is FeedRunStatus.NEEDS_CONFIRMATION:
+        output.print_note(f"{run.error_message} Nothing was changed. To confirm, run: coopnode feed accept {name}")
+    elif run.error_message and run.status is not FeedRunStatus.FAILED:
+        output.print_note(str(run.error_message))
+
+
+def _format_run_scope(run: FeedRunResult) -> str:
+    if run.status is FeedRunStatus.FAILED:
+        return ""
+    return "changes" if run.is_incremental else "everything"
+
+
+def _format_status(view: FeedView) -> str:
+    if view.paused:
+        return "paused"
+    if view.needs_confirmation:
+        return f"needs confirmation: {view.error_message}"
+    if view.failures:
+        return f"failing: {view.error_message}"
+    if view.is_degraded:
+        return f"degraded: {view.error_message} See `coopnode feed log {view.name}`."
+    return "up to date" if view.last_run else "not run yet"

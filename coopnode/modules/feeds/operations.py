@@ -1,0 +1,169 @@
+"""RPC operations to add, list, pause and remove inventory feeds. The feeds are run by `FeedScheduler`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from msgspec.structs import asdict
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.inventory.exporters.operations import get_seller_info
+from coopnode.modules.feeds import credentials, models, webhooks
+from coopnode.modules.feeds.credentials import FeedSecrets
+from coopnode.modules.feeds.rpc_schemas import (
+    AddFeed,
+    FeedList,
+    FeedLog,
+    FeedSaleView,
+    FeedView,
+    FeedWebhook,
+    GetFeedLog,
+    GetFeedWebhook,
+    ListFeeds,
+    PauseFeed,
+    RemoveFeed,
+)
+from coopnode.modules.feeds.run_log import FeedRunResult, parse_log_entry
+from coopnode.modules.feeds.tables import FeedRow
+from coopnode.modules.feeds.writeback.tables import FeedSaleRow
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.storage import Transaction
+
+MAX_FEEDS = 50
+"""The maximum number of feeds on one node."""
+
+
+def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[FeedView, PostCommit]:
+    """Add an inventory feed, or update an existing one."""
+    name, source, url_query = request.name, request.source, ""
+    if source.startswith(("http://", "https://")):
+        source, _, url_query = source.partition("?")
+    config = models.build_feed_config(
+        name,
+        source,
+        kind=request.kind,
+        interval_s=request.interval_s,
+        missing_policy=request.missing_policy,
+        format_name=request.format_name,
+        currency=request.currency,
+        database=request.database,
+        allow_private=request.allow_private and not context.is_tenant,
+    )
+    if url_query and config.kind is not models.FeedKind.URL:
+        raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
+    existing = tx.feeds.get(name)
+    if existing is not None and not request.replace:
+        raise InvalidInputError(
+            "Feed '{name}' already exists. Choose another name, or update it with --replace.", name=name
+        )
+    if existing is None and len(tx.feeds.list_all()) >= MAX_FEEDS:
+        raise InvalidInputError("A node can have at most {limit} feeds.", limit=MAX_FEEDS)
+    ciphertext = credentials.encrypt_secrets(context, config, FeedSecrets(request.secret, url_query))
+    if (
+        ciphertext is None
+        and existing is not None
+        and _has_same_source(models.parse_feed_config(existing.settings), config)
+    ):
+        ciphertext = existing.secret  # keep the stored credentials if none were entered
+    row = FeedRow(name, config.to_json(), ciphertext)
+    tx.feeds.save(row)
+    return _build_feed_view(tx, row), PostCommit()
+
+
+def list_feeds(tx: Transaction, context: NodeContext, request: ListFeeds) -> FeedList:
+    """List the feeds and their status."""
+    return FeedList([_build_feed_view(tx, row) for row in tx.feeds.list_all()])
+
+
+def get_feed_log(tx: Transaction, context: NodeContext, request: GetFeedLog) -> FeedLog:
+    """Return a feed with its recent runs and the sales reported back to its source, newest first."""
+    return FeedLog(
+        **asdict(_build_feed_view(tx, require_feed(tx, request.name))),
+        runs=[parse_log_entry(entry) for entry in tx.feeds.list_runs(request.name, request.limit)],
+        sales=[build_sale_view(sale) for sale in tx.feed_sales.list_recent(request.name, request.limit)],
+    )
+
+
+def get_feed_webhook(tx: Transaction, context: NodeContext, request: GetFeedWebhook) -> FeedWebhook:
+    """Return a feed's webhook URL and signing secret."""
+    config = models.parse_feed_config(require_feed(tx, request.name).settings)
+    url = f"{get_seller_info(tx, context).url.rstrip('/')}/webhooks/{webhooks.get_webhook_token(context.keys, config)}"
+    # Shopify signs with its own client secret, which is not shown.
+    secret = (
+        webhooks.get_webhook_secret(context.keys, config, "") if config.kind is models.FeedKind.WOOCOMMERCE else None
+    )
+    return FeedWebhook(request.name, url, secret)
+
+
+def pause_feed(tx: Transaction, context: NodeContext, request: PauseFeed) -> tuple[FeedView, PostCommit]:
+    """Pause or resume a feed."""
+    row = replace(require_feed(tx, request.name), paused=request.paused, next_run_ms=0)
+    tx.feeds.save(row)
+    return _build_feed_view(tx, row), PostCommit()
+
+
+def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> tuple[FeedView, PostCommit]:
+    """Remove a feed. Its listings remain as if they had been added manually."""
+    feed = _build_feed_view(tx, require_feed(tx, request.name))
+    tx.feeds.delete(request.name)
+    tx.meta.set(models.CONFIRMED_DOUBTS_PREFIX + request.name, None)
+    return feed, PostCommit()
+
+
+def build_sale_view(sale: FeedSaleRow) -> FeedSaleView:
+    """Return a sale with the status of its stock update in the feed's source system."""
+    return FeedSaleView(
+        sku=sale.sku,
+        location=sale.location,
+        quantity_change=sale.quantity_change,
+        sold_at_ms=sale.sold_at_ms,
+        status=sale.status.value,
+        remaining_stock=sale.remaining_stock or None,
+        error_message=sale.last_error,
+    )
+
+
+def get_last_run(tx: Transaction, name: str) -> FeedRunResult | None:
+    """Return a feed's latest log entry, or None if it has not run yet."""
+    return next(map(parse_log_entry, tx.feeds.list_runs(name, 1)), None)
+
+
+def require_feed(tx: Transaction, name: str) -> FeedRow:
+    """Return a feed by name. Raises NotFoundError."""
+    row = tx.feeds.get(name)
+    if row is None:
+        raise NotFoundError("Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.", name=name)
+    return row
+
+
+def _has_same_source(before: models.FeedConfig, after: models.FeedConfig) -> bool:
+    return (before.kind, before.source) == (after.kind, after.source)
+
+
+def _build_feed_view(tx: Transaction, row: FeedRow) -> FeedView:
+    last_run = get_last_run(tx, row.name)
+    return FeedView(
+        **asdict(models.parse_feed_config(row.settings)),
+        has_credentials=row.secret is not None,
+        paused=row.paused,
+        needs_confirmation=row.pending_confirmation is not None,
+        is_degraded=last_run is not None and last_run.invalid > 0,
+        error_message=row.last_error,
+        failures=row.failures,
+        next_run_ms=row.next_run_ms,
+        listing_count=tx.feeds.count_owned_records(row.name, LISTING),
+        last_run=last_run,
+    )
+
+
+OPERATIONS = (
+    mutation(AddFeed, add_feed),
+    query(ListFeeds, list_feeds),
+    query(GetFeedLog, get_feed_log),
+    query(GetFeedWebhook, get_feed_webhook),
+    mutation(PauseFeed, pause_feed),
+    mutation(RemoveFeed, remove_feed),
+)

@@ -1,0 +1,359 @@
+"""Connector for the Shopify GraphQL Admin API.
+
+Variants are mapped to the columns of Shopify's CSV export and parsed by that importer, so switching from files to the
+API only adds per-location stock. Requests are paced according to Shopify's cost-based rate limit.
+
+Reference: GraphQL Admin API 2026-10 (products, productVariants, inventoryAdjustQuantities). Scopes: read_products,
+read_inventory, read_locations, and write_inventory for sales write-back.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Generator, Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+from urllib.parse import urlencode
+
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json
+from coopnode.inventory.importers.html_to_text import truncate_utf8
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, RowResult
+from coopnode.inventory.importers.table_formats import ApiRowParser
+from coopnode.inventory.importers.tables import TableRow
+from coopnode.modules.feeds import checkpoints
+from coopnode.modules.feeds.checkpoints import SyncCursor
+from coopnode.modules.feeds.connector_protocol import (
+    ConnectorStep,
+    ConnectorSteps,
+    FeedDelay,
+    FeedRequest,
+    FeedResponse,
+    FeedSourceError,
+    FullSyncRequiredError,
+    ProductBatch,
+)
+from coopnode.modules.feeds.models import FeedConfig
+from coopnode.modules.formats.importers.shopify import PRODUCTS, prepare_variants
+from coopnode.protocol.limits import MAX_LOCATION_BYTES
+
+API_VERSION = "2026-10"
+PAGE_SIZE = 40
+"""Variants per query. Halved if the shop rejects the query as too expensive."""
+CHANGED_PAGE_SIZE = 100
+"""The number of changed products whose variants are requested together."""
+MAX_ATTEMPTS = 10
+_SHOP_QUERY = """query {
+  shop { currencyCode taxesIncluded } location { id } productsCount(limit: null) { count }
+  products(first: 1, sortKey: UPDATED_AT, reverse: true) { nodes { updatedAt } }
+}"""
+_CHANGED_QUERY = """query ($first: Int!, $after: String, $query: String!) {
+  products(first: $first, after: $after, sortKey: ID, query: $query) {
+    pageInfo { hasNextPage endCursor } nodes { id createdAt }
+  }
+}"""
+_VARIANTS_QUERY = """query ($first: Int!, $after: String, $query: String) {
+  productVariants(first: $first, after: $after, sortKey: ID, query: $query) {
+    pageInfo { hasNextPage endCursor }
+    nodes {
+      id sku price barcode taxable inventoryPolicy selectedOptions { name value }
+      inventoryItem {
+        id tracked measurement { weight { unit value } }
+        inventoryLevels(first: 10) {
+          pageInfo { hasNextPage } nodes { location { id name } quantities(names: ["available"]) { quantity } }
+        }
+      }
+      product {
+        id handle title descriptionHtml vendor productType status tags publishedAt
+        category { fullName } variantsCount { count } featuredMedia { preview { image { url } } }
+      }
+    }
+  }
+}"""
+_ADJUST_MUTATION = """mutation ($input: InventoryAdjustQuantitiesInput!, $key: String!) {
+  inventoryAdjustQuantities(input: $input) @idempotent(key: $key) { userErrors { message } }
+}"""
+_LEVELS_QUERY = """query ($id: ID!) {
+  inventoryItem(id: $id) {
+    tracked inventoryLevels(first: 250) { nodes { location { id name } quantities(names: ["available"]) { quantity } } }
+  }
+}"""
+_GRAMS_PER_UNIT = {"GRAMS": 1.0, "KILOGRAMS": 1_000.0, "OUNCES": 28.349523125, "POUNDS": 453.59237}
+_COLUMNS = (
+    *("url handle", "title", "description", "vendor", "type", "product category", "tags", "status", "sku", "price"),
+    *("published on online store", "barcode", "weight value (grams)", "inventory tracker"),
+    *("continue selling when out of stock", "product image url"),
+    *(f"option{number} {part}" for number in (1, 2, 3) for part in ("name", "value")),
+)
+
+
+class ShopifyConnector:
+    """Connector for one shop. The secret is an access token or a custom app's "client id:client secret"."""
+
+    def __init__(self, feed: FeedConfig, secret: str) -> None:
+        self._base_url = feed.source
+        self._secret = secret
+        self._currency = feed.currency
+        self._parsers: dict[str, ApiRowParser] = {}
+        self._prices_exclude_tax = False
+
+    def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
+        """Read all variants, or those of the products changed since `cursor`.
+
+        Prices are in the shop's currency. In Shopify, a stock change also updates the product.
+        """
+        token = yield from self._get_access_token()
+        shop, response = yield from self._query_with_response(token, _SHOP_QUERY, {})
+        currency = self._currency or shop["shop"]["currencyCode"] or default_currency
+        main_location_id = (shop.get("location") or {}).get("id", "")
+        newest_s = max(
+            (checkpoints.parse_timestamp_s(product["updatedAt"]) for product in shop["products"]["nodes"]), default=0
+        )
+        current, previous = (
+            checkpoints.build_cursor(newest_s, shop["productsCount"]["count"], response),
+            checkpoints.parse_cursor(cursor),
+        )
+        self._prices_exclude_tax = not shop["shop"]["taxesIncluded"]
+        if previous is None:
+            yield from self._fetch_variants(token, None, currency, main_location_id)
+        elif not previous.is_unchanged(current):
+            changed = yield from self._fetch_changed_ids(token, previous, current)
+            for start in range(0, len(changed), CHANGED_PAGE_SIZE):
+                product_ids = ",".join(changed[start : start + CHANGED_PAGE_SIZE])
+                yield from self._fetch_variants(token, f"product_ids:{product_ids}", currency, main_location_id)
+        return current.to_text()
+
+    def adjust_stock(self, remote_id: str, location: str, change: int, idempotency_key: str) -> ConnectorSteps:
+        """Adjust a variant's stock and return the new quantity, or "" if it is not tracked.
+
+        Shopify applies each `idempotency_key` only once.
+        """
+        item_id = f"gid:{remote_id.partition('gid:')[2]}"
+        token = yield from self._get_access_token()
+        shop = yield from self._query(token, _SHOP_QUERY, {})
+        main_location_id = (shop.get("location") or {}).get("id", "")
+        level = yield from self._fetch_inventory_level(token, item_id, main_location_id, location)
+        if level is None:
+            return ""
+        delta = {
+            "delta": change,
+            "inventoryItemId": item_id,
+            "locationId": level["location"]["id"],
+            # Apply the delta regardless of concurrent sales.
+            "changeFromQuantity": None,
+        }
+        variables = {"input": {"reason": "other", "name": "available", "changes": [delta]}, "key": idempotency_key}
+        response = yield from self._query(token, _ADJUST_MUTATION, variables)
+        errors = response["inventoryAdjustQuantities"]["userErrors"]
+        if errors:
+            raise FeedSourceError(
+                "The shop rejected the stock change. Check that the credentials have the write_inventory scope."
+            )
+        level = yield from self._fetch_inventory_level(token, item_id, main_location_id, location)
+        return "" if level is None else str(_available_quantity(level))
+
+    def _fetch_changed_ids(
+        self, token: str, previous: SyncCursor, current: SyncCursor
+    ) -> Generator[ConnectorStep, FeedResponse | None, list[str]]:
+        """Return the IDs of the products changed since `previous`."""
+        products: list[Json] = []
+        after = None
+        while True:
+            query = f"updated_at:>'{checkpoints.format_timestamp(previous.from_s)}Z'"
+            variables = {"first": CHANGED_PAGE_SIZE, "after": after, "query": query}
+            page = (yield from self._query(token, _CHANGED_QUERY, variables))["products"]
+            products += page["nodes"]
+            if not page["pageInfo"]["hasNextPage"]:
+                break
+            after = page["pageInfo"]["endCursor"]
+        if previous.has_deletions(
+            current,
+            sum(checkpoints.parse_timestamp_s(product["createdAt"]) > previous.newest_s for product in products),
+        ):
+            raise FullSyncRequiredError
+        return [str(_parse_gid(product["id"])) for product in products]
+
+    def _fetch_variants(
+        self, token: str, query: str | None, currency: str, main_location_id: str
+    ) -> Generator[ConnectorStep, FeedResponse | None, None]:
+        """Yield the variants that match `query`, or all of them if it is None."""
+        page_size, after = PAGE_SIZE, None
+        while True:
+            variables = {"first": page_size, "after": after, "query": query}
+            response = yield from self._query(token, _VARIANTS_QUERY, variables, allow_cost_exceeded=page_size > 1)
+            if not response:
+                page_size = max(1, page_size // 2)
+                continue
+            page, results = response["productVariants"], {}
+            for variant in page["nodes"]:
+                item = variant["inventoryItem"]
+                if item["inventoryLevels"]["pageInfo"]["hasNextPage"]:  # rare: more than ten locations
+                    all_levels = yield from self._query(token, _LEVELS_QUERY, {"id": item["id"]})
+                    item["inventoryLevels"] = all_levels["inventoryItem"]["inventoryLevels"]
+                results[f"{_parse_gid(variant['product']['id'])}/{item['id']}"] = self._parse_variant(
+                    variant, currency, main_location_id
+                )
+            yield ProductBatch(results)
+            if not page["pageInfo"]["hasNextPage"]:
+                return
+            after = page["pageInfo"]["endCursor"]
+
+    def _fetch_inventory_level(
+        self, token: str, item_id: str, main_location_id: str, location: str
+    ) -> Generator[ConnectorStep, FeedResponse | None, Json | None]:
+        """Return a variant's inventory level at a location, or None if it is not tracked."""
+        item = (yield from self._query(token, _LEVELS_QUERY, {"id": item_id}))["inventoryItem"]
+        if item is None or not item["tracked"]:
+            return None
+        for candidate in item["inventoryLevels"]["nodes"]:
+            if _location_name(candidate, main_location_id) == location:
+                level: Json = candidate
+                return level
+        raise FeedSourceError(
+            "The shop does not stock this product at location '{location}'.", location=location or Message("main")
+        )
+
+    def _get_access_token(self) -> Generator[ConnectorStep, FeedResponse | None, str]:
+        """Return the access token. An app's token is valid for a day (client credentials grant)."""
+        client_id, separator, secret = self._secret.partition(":")
+        if not separator:
+            return self._secret
+        body = urlencode({"grant_type": "client_credentials", "client_id": client_id, "client_secret": secret}).encode()
+        response = yield FeedRequest(
+            f"{self._base_url}/admin/oauth/access_token",
+            "POST",
+            {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"},
+            body=body,
+        )
+        assert response is not None
+        return str(response.json().get("access_token", ""))
+
+    def _query(
+        self, token: str, query: str, variables: Json, *, allow_cost_exceeded: bool = False
+    ) -> Generator[ConnectorStep, FeedResponse | None, Json]:
+        """Run a GraphQL query, waiting when throttled.
+
+        With `allow_cost_exceeded`, return {} instead of raising if the query exceeds Shopify's cost limit.
+        """
+        return (yield from self._query_with_response(token, query, variables, allow_cost_exceeded=allow_cost_exceeded))[
+            0
+        ]
+
+    def _query_with_response(
+        self, token: str, query: str, variables: Json, *, allow_cost_exceeded: bool = False
+    ) -> Generator[ConnectorStep, FeedResponse | None, tuple[Json, FeedResponse]]:
+        """Like `_query`, but also return the HTTP response."""
+        body = json.dumps({"query": query, "variables": variables}).encode()
+        for _ in range(MAX_ATTEMPTS):
+            response = yield FeedRequest(
+                f"{self._base_url}/admin/api/{API_VERSION}/graphql.json",
+                "POST",
+                {"Content-Type": "application/json"},
+                secrets={"X-Shopify-Access-Token": token},
+                body=body,
+            )
+            assert response is not None
+            payload = response.json()
+            codes = {
+                (error.get("extensions") or {}).get("code")
+                for error in payload.get("errors") or ()
+                if isinstance(error, dict)
+            }
+            wait_s = _throttle_delay_s(payload.get("extensions") or {})
+            if "THROTTLED" in codes:
+                yield FeedDelay(max(wait_s, 1.0))
+                continue
+            if "MAX_COST_EXCEEDED" in codes and allow_cost_exceeded:
+                return {}, response
+            if "ACCESS_DENIED" in codes:
+                raise FeedSourceError("The credentials lack permission. Grant them read access to products and stock.")
+            if codes or payload.get("errors") or not payload.get("data"):
+                raise FeedSourceError("The shop rejected the query. Check that coopnode is up to date.")
+            if wait_s:
+                yield FeedDelay(wait_s)  # the next query will cost about the same
+            return payload["data"], response
+        raise FeedSourceError("The source is rate limiting requests. Increase the feed's interval.")
+
+    def _parse_variant(self, variant: Json, currency: str, main_location_id: str) -> RowResult:
+        if currency not in self._parsers:
+            self._parsers[currency] = ApiRowParser(PRODUCTS, _COLUMNS, currency)
+        parser = self._parsers[currency]
+        row = parser.name_cells(_to_export_row(variant))
+        (prepared,) = prepare_variants([row], has_siblings=variant["product"]["variantsCount"]["count"] > 1)
+        listing = parser.parse(prepared)
+        if not isinstance(listing, ImportedListing):
+            return listing
+        if self._prices_exclude_tax and variant["taxable"]:
+            listing.listing["tax_included"] = False
+        stock = tuple(_parse_stock(variant, main_location_id))
+        return replace(listing, stock=stock) if stock else listing
+
+
+def _to_export_row(variant: Json) -> TableRow:
+    """Convert a variant from the API to a row of Shopify's CSV export, so that the CSV importer can parse it."""
+    product, item = variant["product"], variant["inventoryItem"]
+    weight = ((item.get("measurement") or {}).get("weight")) or {"unit": "GRAMS", "value": 0}
+    cells = {
+        "url handle": product["handle"],
+        "title": product["title"],
+        "description": product.get("descriptionHtml"),
+        "vendor": product.get("vendor"),
+        "type": product.get("productType"),
+        "product category": (product.get("category") or {}).get("fullName"),
+        "tags": ", ".join(product.get("tags") or ()),
+        "status": product.get("status"),
+        "published on online store": "true" if product.get("publishedAt") else "false",
+        "product image url": next(iter(_image_urls(product)), ""),
+        "sku": variant.get("sku"),
+        "price": variant.get("price"),
+        "barcode": variant.get("barcode"),
+        "weight value (grams)": str(round(weight["value"] * _GRAMS_PER_UNIT.get(weight["unit"], 0))),
+        "inventory tracker": "shopify" if item["tracked"] else "",
+        "continue selling when out of stock": "true" if variant.get("inventoryPolicy") == "CONTINUE" else "false",
+    }
+    for number, option in enumerate(variant.get("selectedOptions") or (), 1):
+        cells |= {f"option{number} name": option["name"], f"option{number} value": option["value"]}
+    number = _parse_gid(variant["id"])
+    return TableRow(number, number, {column: str(value).strip() for column, value in cells.items() if value})
+
+
+def _parse_stock(variant: Json, main_location_id: str) -> Iterator[ImportedStockLevel]:
+    """Yield the stock at each location, or nothing if it is not tracked."""
+    if not variant["inventoryItem"]["tracked"]:
+        return
+    for level in variant["inventoryItem"]["inventoryLevels"]["nodes"]:
+        available = _available_quantity(level)
+        if available <= 0 and variant.get("inventoryPolicy") == "CONTINUE":
+            yield ImportedStockLevel(_location_name(level, main_location_id), available=True)
+        else:
+            yield ImportedStockLevel(_location_name(level, main_location_id), quantity_milli=max(0, available) * 1_000)
+
+
+def _available_quantity(level: Json) -> int:
+    return sum(entry["quantity"] for entry in level["quantities"])
+
+
+def _location_name(level: Mapping[str, Any], main_location_id: str) -> str:
+    """Return a location's name, or "" for the shop's primary location."""
+    location = level["location"]
+    return "" if location["id"] == main_location_id else truncate_utf8(location["name"], MAX_LOCATION_BYTES)
+
+
+def _image_urls(product: Json) -> list[str]:
+    image = ((product.get("featuredMedia") or {}).get("preview") or {}).get("image") or {}
+    return [image["url"]] if image.get("url") else []
+
+
+def _parse_gid(gid: str) -> int:
+    """Return the numeric ID at the end of "gid://shopify/ProductVariant/123"."""
+    last = gid.rpartition("/")[2]
+    return int(last) if last.isdecimal() else 0
+
+
+def _throttle_delay_s(extensions: Json) -> float:
+    """Return the seconds until the rate limit allows another query of the same cost."""
+    cost = extensions.get("cost") or {}
+    bucket = cost.get("throttleStatus") or {}
+    deficit = cost.get("requestedQueryCost", 0) - bucket.get("currentlyAvailable", 0)
+    rate = bucket.get("restoreRate", 0)
+    return deficit / rate if bucket and deficit > 0 and rate > 0 else 0.0

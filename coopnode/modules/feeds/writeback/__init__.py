@@ -1,0 +1,1 @@
+"""Reports sales back to the systems that feeds read from."""

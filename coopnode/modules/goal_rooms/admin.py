@@ -1,0 +1,203 @@
+"""Admin pages for the member's goal rooms.
+
+The room page and its forms are shared with guests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
+from coopnode.common.schemas import Json
+from coopnode.modules.goal_rooms import calendar, guest_links
+from coopnode.modules.goal_rooms import forms as goal_room_forms
+from coopnode.modules.goal_rooms import guests as room_guests
+from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms.room_templates import TEMPLATES
+from coopnode.modules.goal_rooms.rpc_schemas import (
+    AttachRoomFile,
+    CreateRoom,
+    EraseRoomGuest,
+    GetCalendarUrl,
+    GetRoomFile,
+    GuestLink,
+    HostedGuest,
+    ListRoomGuests,
+    ListRooms,
+    MarkRoomSeen,
+    RemoveRoom,
+    ResetGuestLink,
+)
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware.redirects import see_other
+
+PATH = "/admin/rooms"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the goal room routes."""
+    node = admin.node
+
+    async def list_rooms(request: web.Request) -> web.StreamResponse:
+        """List goal rooms with their pending actions and updates. `invite` preselects an invitee for a new room."""
+        return await render_list(request, request.query, "")
+
+    async def render_list(
+        request: web.Request, form: Form, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        guest_key = _get_requested_link(admin, request)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            guests = room_guests.list_guests(tx, node.context, ListRoomGuests()).guests
+            return {
+                "rooms": room_operations.list_rooms(tx, node.context, ListRooms()).rooms,
+                "submitted": form,
+                "selected_ids": goal_room_forms.parse_invitees(form),
+                "member_choices": goal_room_forms.list_member_choices(catalog, node.context.member_id.hex()),
+                "error_message": error_message,
+                "templates": [(name, translate_message(template.label)) for name, template in TEMPLATES.items()],
+                "calendar_path": calendar.get_calendar_path(tx, node.context),
+                "guests": guests,
+                "shown_guest": find_guest_link(tx, guests, guest_key),
+            }
+
+        return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
+
+    def find_guest_link(tx: Transaction, guests: Iterable[HostedGuest], guest_key: str) -> GuestLink | None:
+        """Return a goal room guest's name and private link, or None. `guest_key` is "<room ID>-<guest ID>"."""
+        guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
+        if guest is None:
+            return None
+        row = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(guest.room)) if row.seat == guest.seat)
+        token = guest_links.decrypt_guest_token(node.context, row)
+        return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
+
+    async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
+        """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
+        title, goal = goal_room_forms.parse_new_room(form)
+        fields = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
+        try:
+            if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
+                raise InvalidInputError("Specify either a member or a guest.")
+            result = await node.execute(
+                CreateRoom(
+                    title,
+                    goal_room_forms.parse_invitees(form),
+                    goal,
+                    template=fields["template"],
+                    buyer=fields["buyer"],
+                    prospect=fields["prospect"],
+                    email=fields["email"],
+                )
+            )
+        except NodeError as error:
+            return await render_list(request, form, translate_message(error), 400)
+        return goal_room_forms.redirect_to_result(f"{PATH}/{result.room}", "overview", result)
+
+    async def show_room(request: web.Request) -> web.StreamResponse:
+        """Show a goal room and mark it as read."""
+        response = await render_room(request, {}, "")
+        await node.execute(MarkRoomSeen(request.match_info["room"]))
+        return response
+
+    async def render_room(
+        request: web.Request, form: Form, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        room = request.match_info["room"]
+        _get_requested_link(admin, request)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            values = goal_room_forms.build_room_context(
+                tx, node.context, catalog, request, room, f"{PATH}/{room}", form
+            )
+            return {**values, "error_message": error_message}
+
+        return await admin.render_page(request, "goal_room/layout.html", build, status=status)
+
+    async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
+        """Perform the goal room action named by the form field `action`."""
+        room = request.match_info["room"]
+        try:
+            result = await node.run_action(lambda tx: goal_room_forms.perform_form_action(tx, node.context, room, form))
+        except NodeError as error:
+            return await render_room(request, form, translate_message(error), 400)
+        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", goal_room_forms.get_tab(request), result)
+
+    async def attach_file(request: web.Request) -> web.StreamResponse:
+        """Attach the uploaded file to a goal room."""
+        room = request.match_info["room"]
+        try:
+            name, content = await goal_room_forms.read_upload(request, admin.get_session_token(request))
+            await node.execute(AttachRoomFile(room, name, content))
+        except InvalidInputError as error:
+            return await render_room(request, {}, translate_message(error), 400)
+        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", "messages")
+
+    async def download_file(request: web.Request) -> web.StreamResponse:
+        """Download a file that is attached to a goal room."""
+        file = GetRoomFile(request.match_info["room"], request.match_info["file"])
+        return await node.read(goal_room_forms.file_response, node.context, file)
+
+    async def reset_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
+        """Replace the private link of the goal room guest named in `guest`, and show the new one."""
+        try:
+            result = await node.execute(ResetGuestLink(request.match_info["room"], form.get("guest", "")))
+        except NodeError as error:
+            return await render_list(request, {}, translate_message(error), 400)
+        return see_other(f"{PATH}?link={result.room}-{result.seat}#link")
+
+    async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
+        """Erase the guest named in `guest`."""
+        try:
+            await node.execute(EraseRoomGuest(request.match_info["room"], form.get("guest", "")))
+        except NodeError as error:
+            return await render_list(request, {}, translate_message(error), 400)
+        return see_other(PATH, done="guest_erased")
+
+    async def export_room(request: web.Request) -> web.StreamResponse:
+        """Download a goal room's contents as JSON."""
+        return await node.read(goal_room_forms.export_response, node.context, request.match_info["room"])
+
+    async def download_calendar(request: web.Request) -> web.StreamResponse:
+        """Download a goal room's due dates as iCalendar."""
+        text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
+        return goal_room_forms.download_response(text, "plan.ics", calendar.MEDIA_TYPE)
+
+    async def reset_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
+        """Replace the member's private calendar URL, invalidating the old one."""
+        await node.execute(GetCalendarUrl(reset=True))
+        return see_other(f"{PATH}#calendar")
+
+    async def remove_room(request: web.Request, _: Form) -> web.StreamResponse:
+        """Delete a goal room that was closed or that the member has left."""
+        try:
+            await node.execute(RemoveRoom(request.match_info["room"]))
+        except NodeError as error:
+            return await render_room(request, {}, translate_message(error), 400)
+        return see_other(PATH, done="gone")
+
+    yield admin.page_route(PATH, list_rooms, Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, create_room, Permission.PURCHASING_WRITE)
+    yield admin.form_route("/admin/calendar", reset_calendar_url, Permission.PURCHASING_WRITE)
+    yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
+    yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
+    yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)
+    yield admin.form_route(f"{PATH}/{{room}}", post_action, Permission.PURCHASING_WRITE)
+    yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, Permission.PURCHASING_WRITE)
+    yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, Permission.PURCHASING_READ)
+    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, Permission.PURCHASING_WRITE)
+
+
+def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:
+    """Return which guest's private link to show. Its holder can act as that guest, so it needs write access."""
+    if link := request.query.get("link", ""):
+        admin.require(request, Permission.PURCHASING_WRITE)
+    return link

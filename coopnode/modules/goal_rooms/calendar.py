@@ -1,0 +1,142 @@
+"""iCalendar (RFC 5545) export of due dates in goal rooms.
+
+Calendar clients cannot log in, so each member has one secret URL covering its polls and rooms. Guests use their room
+link.
+"""
+
+from __future__ import annotations
+
+import hmac
+from base64 import urlsafe_b64encode
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from coopnode.common.errors import NotFoundError
+from coopnode.common.ical import build_event, render_calendar, to_datetime
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation
+from coopnode.governance import calendar
+from coopnode.governance.views import GovernanceView
+from coopnode.inventory.exporters.operations import get_seller_info
+from coopnode.modules.goal_rooms import notifications, service
+from coopnode.modules.goal_rooms.guest_links import TOKEN_BYTES
+from coopnode.modules.goal_rooms.parsing import get_item_label
+from coopnode.modules.goal_rooms.rpc_schemas import CalendarUrl, GetCalendarUrl
+from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.protocol.goal_rooms.changes import COMMITMENT, TASK
+from coopnode.protocol.goal_rooms.models import GoalRoom
+from coopnode.protocol.messaging import messages
+from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from icalendar import Event
+
+MEDIA_TYPE = calendar.MEDIA_TYPE
+CALENDAR_TOKEN_KEY = "calendar_token"  # noqa: S105 (the name of a key, not a secret)
+"""Key in the `meta` table for the encrypted token of the calendar URL."""
+_ENCRYPTION_CONTEXT = "link of the member's calendar"
+
+
+@dataclass(frozen=True, slots=True)
+class RoomDueDate:
+    """An all-day calendar event in a goal room."""
+
+    uid: str
+    """The iCalendar UID. It never changes, so that rescheduling updates the same event."""
+    day_ms: int
+    title: str
+    is_mine: bool
+
+
+def render_room_calendar(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> str:
+    """Return a goal room's due dates as iCalendar text, with alarms for those assigned to the participant."""
+    loaded = service.resolve_room(tx, context, room, seat)
+    events = _iter_events(loaded.room, messages.make_party_id(context.member_id, seat), context.env.now_ms())
+    return render_calendar("room", events, loaded.room.title)
+
+
+def get_calendar_url(tx: Transaction, context: NodeContext, request: GetCalendarUrl) -> tuple[CalendarUrl, PostCommit]:
+    """Return the member's secret calendar URL, creating or replacing it if necessary."""
+    token = "" if request.reset else _load_token(tx, context)
+    if not token:
+        token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES)).decode()
+        tx.meta.set(
+            CALENDAR_TOKEN_KEY,
+            keystore.encrypt_secret(context.keys, token.encode(), _ENCRYPTION_CONTEXT, context.env.random_bytes),
+        )
+    path = f"/calendar/{token}.ics"
+    return CalendarUrl(path, get_seller_info(tx, context).url.rstrip("/") + path), PostCommit()
+
+
+def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
+    """Return the path of the member's calendar, or "" if none has been created."""
+    token = _load_token(tx, context)
+    return f"/calendar/{token}.ics" if token else ""
+
+
+def render_member_calendar(tx: Transaction, context: NodeContext, token: str) -> str:
+    """Return the calendar of polls and room due dates for a token. Raises NotFoundError."""
+    expected = _load_token(tx, context)
+    if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
+        raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
+    governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
+    unvoted = {poll.id for poll in governance.list_awaiting_ballot()}
+    events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
+    for summary in tx.goal_rooms.list_summaries():
+        if summary.status != "left":
+            events += _iter_events(
+                service.require_room(tx, context, summary.room_id).room,
+                messages.make_party_id(context.member_id),
+                now_ms,
+            )
+    return render_calendar("dates", events, context.require_membership().roster.name)
+
+
+def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
+    """Yield the due dates of an open goal room, as one participant sees them."""
+    if room.get_active_participant(party) is None or room.outcome is not None:
+        return
+    for kind in (TASK, COMMITMENT):
+        for item in room.iter_items(kind):
+            if (due_ms := item.get("due_ms")) is not None and not notifications.is_finished(item):
+                yield RoomDueDate(
+                    f"{kind}-{item.key.hex()}",
+                    due_ms,
+                    get_item_label(item).partition("\n")[0],
+                    item.get("assignee") == party,
+                )
+    for number, metric in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["metrics"]):
+        if "due_ms" in metric:
+            title = f"{metric['name']}: {metric['target']} {metric.get('unit', '')}".strip()
+            yield RoomDueDate(f"metric{number}-{room.room_id.hex()}", metric["due_ms"], title, party == room.buyer)
+
+
+def _load_token(tx: Transaction, context: NodeContext) -> str:
+    """Return the calendar token, or "" if there is none or it cannot be decrypted."""
+    ciphertext = tx.meta.get(CALENDAR_TOKEN_KEY)
+    try:
+        return (
+            ""
+            if ciphertext is None
+            else keystore.decrypt_secret(context.keys, ciphertext, _ENCRYPTION_CONTEXT).decode()
+        )
+    except keystore.SecretDecryptionError:
+        return ""
+
+
+def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
+    for due in iter_due_dates(room, party):
+        start = to_datetime(due.day_ms)
+        if start is None:
+            continue
+        reminder = timedelta(days=1) if due.is_mine else None
+        event = build_event(due.uid, start.date(), due.title, room.title, now_ms, reminder=reminder)
+        event.add("transp", "TRANSPARENT")
+        yield event
+
+
+OPERATIONS = (mutation(GetCalendarUrl, get_calendar_url),)

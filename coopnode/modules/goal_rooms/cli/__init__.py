@@ -1,0 +1,1 @@
+"""The goal room and testimonial commands."""

@@ -1,0 +1,193 @@
+"""Terminal rendering of a goal room. Commands accept the key prefixes that are shown."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable, Sequence
+
+from coopnode.cli import output
+from coopnode.modules.goal_rooms.schemas import GoalMetricSchema, RoomResponse, RoomScenarioSchema, RoomTermsSchema
+
+KEY_LENGTH = 8
+PENDING_MESSAGES = {
+    "sign": "approve or decline the goal (`coopnode room agree`)",
+    "commitment": "confirm a commitment (`coopnode room commitment accept`)",
+    "handover": "acknowledge a hand-over (`coopnode room acknowledge`)",
+}
+_VERDICTS = {
+    "certain": "reaches the goal",
+    "likely": "probably reaches the goal",
+    "possible": "reaches the goal only in the best case",
+    "missed": "does not reach the goal",
+    "unknown": "has no row to compare with the goal",
+}
+
+
+def format_day(at_ms: int | None) -> str:
+    """Format a date as YYYY-MM-DD, or return "" for None."""
+    from datetime import UTC, datetime
+
+    try:
+        return "" if at_ms is None else datetime.fromtimestamp(at_ms / 1_000, UTC).strftime("%Y-%m-%d")
+    except (OverflowError, ValueError, OSError):
+        return "out of range"
+
+
+def print_room(room: RoomResponse, max_messages: int) -> None:
+    """Print the whole goal room."""
+    output.print_line(f"{room.title} (room {room.room[:KEY_LENGTH]}), opened on {format_day(room.created_ms)}")
+    if room.outcome:
+        _print_text(
+            f"Closed on {format_day(room.outcome.at_ms)}, {room.outcome.result.replace('_', ' ')}", room.outcome.reason
+        )
+    if not room.is_active:
+        output.print_line("You are no longer in this room. It is shown as it was when you left.")
+    for kind in room.pending_actions:
+        output.print_line(f"Action needed: {PENDING_MESSAGES[kind]}.")
+    if room.unreachable_members:
+        output.print_line(f"Not yet delivered to: {', '.join(room.unreachable_members)}. Your node keeps retrying.")
+    for print_section in (print_goal, print_scenarios, print_plan, print_offers, print_handovers, print_participants):
+        print_section(room)
+    _print_table(
+        "Files",
+        ("key", "name", ">bytes", "from"),
+        [(file.key[:KEY_LENGTH], file.name, file.size, file.author) for file in room.files],
+    )
+    if room.messages and max_messages:
+        _print_heading("Messages")
+        for message in room.messages[-max_messages:]:
+            _print_text(f"{output.format_time(message.at_ms)[:16]} {message.author}", message.text)
+    _print_table(
+        "Rejected entries",
+        ("author", "date", "reason"),
+        [(item.author, format_day(item.at_ms), item.reason) for item in room.rejected_changes],
+    )
+
+
+def print_goal(room: RoomResponse) -> None:
+    """Print the agreed goal with its progress, and the pending proposals."""
+    if room.terms is not None:
+        _print_terms("Goal", room.terms)
+    for metric in room.metrics:
+        if metric.current is not None:
+            output.print_line(
+                f"{metric.name} is now {metric.current}{': target reached' if metric.is_reached else ''}."
+            )
+    for proposal in room.proposals:
+        _print_terms(f"Proposal {proposal.proposal[:KEY_LENGTH]} by {proposal.author}", proposal)
+        output.print_line(f"Still waiting for: {', '.join(proposal.pending_signers)}.")
+
+
+def print_scenarios(room: RoomResponse, key: str | None = None) -> None:
+    """Print the scenarios, or the one with *key*, and how each compares with the goal."""
+    for scenario in room.scenarios:
+        if key in (None, scenario.key):
+            _print_scenario(scenario)
+
+
+def _print_scenario(scenario: RoomScenarioSchema) -> None:
+    _print_heading(f"Scenario {scenario.key[:KEY_LENGTH]}: {scenario.name}{' (chosen)' if scenario.chosen else ''}")
+    rows = [(row.name, row.low, row.likely, row.high, row.error_message or row.source) for row in scenario.rows]
+    output.print_table(("", ">low", ">likely", ">high", "input"), rows)
+    if names := ", ".join(row.name for row in scenario.rows if row.is_outer_bound):
+        output.print_line(f"Outer bound only, the true range may be narrower: {names}.")
+    for comparison in scenario.comparisons:
+        output.print_line(f"{comparison.metric}: {_VERDICTS[comparison.verdict]} of {comparison.target}.")
+
+
+def print_plan(room: RoomResponse) -> None:
+    """Print the tasks and commitments."""
+    rows = [
+        *((task, task.title, task.due_ms, "overdue" if task.is_overdue else task.status) for task in room.tasks),
+        *((item, item.text, item.due_ms, f"commitment, {item.response or 'pending'}") for item in room.commitments),
+    ]
+    _print_table(
+        "Plan",
+        ("key", "what", "assignee", "due", "status"),
+        [
+            (item.key[:KEY_LENGTH], " ".join(text.split()), item.assignee, format_day(due_ms), status)
+            for item, text, due_ms, status in rows
+        ],
+    )
+
+
+def print_offers(room: RoomResponse) -> None:
+    """Print the offers with their lines and the state of their orders."""
+    for offer in room.offers:
+        rows = [(line.quantity, line.title, line.total.text) for line in offer.lines]
+        rows += [("", "Shipping", offer.shipping.text)] if offer.shipping else []
+        _print_table(
+            f"Offer {offer.key[:KEY_LENGTH]} by {offer.author}",
+            (">quantity", "item", ">with tax"),
+            [*rows, ("", "Total", offer.total.text)],
+        )
+        output.print_line(
+            f"Order {offer.order_number}: {offer.order_status}."
+            if offer.order_status
+            else f"Valid until {format_day(offer.expires_ms)}."
+        )
+
+
+def print_handovers(room: RoomResponse) -> None:
+    """Print the hand-overs with what they carry."""
+    for handover in room.handovers:
+        state = "acknowledged" if handover.acknowledged_ms else "not acknowledged"
+        _print_heading(f"Hand-over from {handover.author} to {handover.recipient} ({state})")
+        _print_text("Goal", handover.goal)
+        _print_metrics(handover.metrics)
+        for promise in handover.promises:
+            _print_text(f"Promised {format_day(promise.due_ms)}".rstrip(), promise.text)
+        _print_text("Note", handover.text)
+
+
+def print_participants(room: RoomResponse) -> None:
+    """Print the participants by side."""
+    names = {participant.party: participant.name for participant in room.participants}
+    rows = [
+        (
+            other.name,
+            other.role if other.is_active else "left",
+            names[other.side],
+            other.member_name if other.is_guest else "",
+        )
+        for other in room.participants
+    ]
+    _print_table("Participants", ("name", "role", "side", "guest of"), rows)
+
+
+def _print_terms(heading: str, terms: RoomTermsSchema) -> None:
+    _print_heading(heading)
+    budget = terms.budget.text if terms.budget else ""
+    for label, text in (
+        ("Goal", terms.goal),
+        ("Problem", terms.problem),
+        ("Constraints", terms.constraints),
+        ("Budget", budget),
+    ):
+        _print_text(label, text)
+    _print_metrics(terms.metrics)
+    output.print_line(f"Signed by {', '.join(signature.name for signature in terms.signatures) or 'nobody'}.")
+
+
+def _print_metrics(metrics: Iterable[GoalMetricSchema]) -> None:
+    if rows := [
+        (metric.name, metric.unit, metric.baseline, metric.target, format_day(metric.due_ms)) for metric in metrics
+    ]:
+        output.print_table(("metric", "unit", ">baseline", ">target", "due"), rows)
+
+
+def _print_heading(text: str) -> None:
+    output.print_line()
+    output.print_line(f"== {text}")
+
+
+def _print_table(heading: str, columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
+    if rows:
+        _print_heading(heading)
+        output.print_table(columns, rows)
+
+
+def _print_text(name: str, text: str) -> None:
+    """Print multi-line user text, if any, indented so that it cannot pass for program output."""
+    if text:
+        output.print_line(f"{name}: {textwrap.indent(text, '      ').lstrip()}", multiline=True)

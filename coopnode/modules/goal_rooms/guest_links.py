@@ -1,0 +1,100 @@
+"""Private links that let non-members take part in a goal room from a browser.
+
+The link's token is the guest's only credential. The node stores its hash for lookup and an encrypted copy for emails
+and sharing, so reading the database grants no access.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from base64 import urlsafe_b64encode
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.protocol.goal_rooms.models import GoalRoom
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.storage import Transaction
+
+TOKEN_BYTES = 21
+MAX_SEAT = 255
+
+
+def find_free_seat(context: NodeContext, room: GoalRoom | None) -> int:
+    """Return a guest number (seat) that this node has never used in the goal room.
+
+    Raises InvalidInputError if none is left.
+    """
+    taken = {
+        party[-1]
+        for party in (() if room is None else room.participants)
+        if get_party_member_id(party) == context.member_id
+    }
+    for seat in range(MEMBER_SEAT + 1, MAX_SEAT + 1):
+        if seat not in taken:
+            return seat
+    raise InvalidInputError("No more guests can join this room through this site.")
+
+
+def issue_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str = "") -> str:
+    """Create and return a guest's token, revoking any previous one."""
+    token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES)).decode()
+    ciphertext = keystore.encrypt_secret(
+        context.keys, token.encode(), _get_encryption_context(room_id, seat), context.env.random_bytes
+    )
+    tx.goal_rooms.save_guest(RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email))
+    return token
+
+
+def require_guest_by_token(tx: Transaction, token: str) -> RoomGuestRow:
+    """Return the guest who owns a token. Raises NotFoundError."""
+    guest = tx.goal_rooms.get_guest(_hash_token(token))
+    if guest is None:
+        raise NotFoundError("This room link is invalid or has expired. Ask the operator of this shop for a new one.")
+    return guest
+
+
+def decrypt_guest_token(context: NodeContext, guest: RoomGuestRow) -> str:
+    """Return a guest's token, or "" if it cannot be decrypted."""
+    try:
+        return keystore.decrypt_secret(
+            context.keys, guest.encrypted_token, _get_encryption_context(guest.room_id, guest.seat)
+        ).decode()
+    except keystore.SecretDecryptionError:
+        return ""
+
+
+def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, seat: int) -> str:
+    """Return the token of a guest's private link, or "" unless *viewer* is this node's member or invited the guest."""
+    party = messages.make_party_id(context.member_id, seat)
+    if (
+        room.get_active_participant(party) is None
+        or party == viewer
+        or (viewer[-1] != MEMBER_SEAT and viewer != room.participants[party].side)
+    ):
+        return ""
+    guest = next((candidate for candidate in tx.goal_rooms.list_guests(room.room_id) if candidate.seat == seat), None)
+    return "" if guest is None else decrypt_guest_token(context, guest)
+
+
+def get_subscription_id(room_id: bytes, seat: int) -> bytes:
+    """Return the ID of a guest's email subscription."""
+    return room_id + bytes([seat])
+
+
+def get_subscriber_token(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str:
+    """Return the token of the guest with this email subscription, or "" if it is not a room guest's."""
+    room_id, seat = subscription_id[:-1], subscription_id[-1]
+    guest = next((guest for guest in tx.goal_rooms.list_guests(room_id) if guest.seat == seat), None)
+    return "" if guest is None else decrypt_guest_token(context, guest)
+
+
+def _hash_token(token: str) -> bytes:
+    return hashlib.sha256(b"coopnode/room-link/v1\0" + token.encode(errors="replace")).digest()
+
+
+def _get_encryption_context(room_id: bytes, seat: int) -> str:
+    return f"link of room {room_id.hex()} seat {seat}"

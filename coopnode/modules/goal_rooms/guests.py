@@ -1,0 +1,191 @@
+"""Guests hosted by this node in goal rooms: their email addresses, erasure and the recovery of private links.
+
+A guest who loses their link cannot prove their identity, so only the member who hosts them can issue a new one. Doing
+so revokes the old link and emails the guest if possible, so that they notice any misuse.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.moderation import reports
+from coopnode.modules.companies.company_users import leave_companies
+from coopnode.modules.goal_rooms import erasure, guest_links, notifications, service
+from coopnode.modules.goal_rooms.rpc_schemas import (
+    EraseRoomGuest,
+    GuestLink,
+    HostedGuest,
+    HostedGuestList,
+    ListRoomGuests,
+    ResetGuestLink,
+)
+from coopnode.modules.goal_rooms.tables import RoomGuestRow, RoomSummaryRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging import messages
+from coopnode.sales.cart import checkout
+from coopnode.sales.guests import email_consent
+from coopnode.sales.guests.rpc_schemas import ErasedGuestData, EraseGuestData
+from coopnode.sales.orders import loading as order_loading
+from coopnode.storage import Transaction
+
+MAX_LISTED_GUESTS = 200
+"""Guests of the most recently changed rooms are listed first."""
+
+
+def list_guests(tx: Transaction, context: NodeContext, request: ListRoomGuests) -> HostedGuestList:
+    """Return the goal room guests that this node hosts, even in rooms that this member is not part of."""
+    return HostedGuestList(_serialize_guests(tx, context, tx.goal_rooms.list_guest_summaries()[:MAX_LISTED_GUESTS]))
+
+
+def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]) -> list[HostedGuest]:
+    guests = []
+    for summary in summaries:
+        loaded, _ = service.load_room(tx, summary.room_id)
+        participant = (
+            None
+            if loaded is None
+            else loaded.room.get_active_participant(messages.make_party_id(context.member_id, summary.seat))
+        )
+        if loaded is None or participant is None:
+            continue
+        email = next(
+            (guest.email for guest in tx.goal_rooms.list_guests(summary.room_id) if guest.seat == summary.seat), ""
+        )
+        guests.append(
+            HostedGuest(
+                room=summary.room_id.hex(),
+                title=summary.title,
+                seat=summary.seat,
+                name=participant.name,
+                role=summary.role,
+                status=summary.status,
+                email=email,
+                created_ms=loaded.room.created_at_ms,
+                changed_ms=summary.changed_ms,
+            )
+        )
+    return guests
+
+
+def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestLink) -> tuple[GuestLink, PostCommit]:
+    """Issue a new link for a guest, revoke the old one and notify the guest by email."""
+    guest = _find_guest(tx, context, request.room, request.guest)
+    room_id = bytes.fromhex(guest.room)
+    token = guest_links.issue_guest_token(tx, context, room_id, guest.seat, guest.email)
+    mailbox = MessageBox(tx, context)
+    if guest.email:
+        notifications.queue_notifications(mailbox, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
+    return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name), mailbox.post_commit
+
+
+def erase_room_guest(
+    tx: Transaction, context: NodeContext, request: EraseRoomGuest
+) -> tuple[ErasedGuestData, PostCommit]:
+    """Erase one guest of a room; see `erasure.erase_guest`. Raises NotFoundError or InvalidInputError."""
+    hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
+    erasure.erase_guest(mailbox, bytes.fromhex(hosted.room), hosted.seat)
+    return ErasedGuestData(checkouts=0, rooms=1, reports=0), mailbox.post_commit
+
+
+def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[None, PostCommit]:
+    """Erase the guest who owns a private link. Raises NotFoundError."""
+    mailbox, guest = MessageBox(tx, context), guest_links.require_guest_by_token(tx, token)
+    erasure.erase_guest(mailbox, guest.room_id, guest.seat)
+    return None, mailbox.post_commit
+
+
+def erase_guest_by_email(
+    tx: Transaction, context: NodeContext, request: EraseGuestData
+) -> tuple[ErasedGuestData, PostCommit]:
+    """Erase the account, checkouts, rooms and reports with this address. Raises NotFoundError if none."""
+    email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
+    checkouts = [
+        orders
+        for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
+        if tx.companies.get_purchase(orders[0].cart_id) is None  # a company's orders are its own records
+        and any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
+    ]
+    room_guests = [guest for guest in tx.goal_rooms.list_guests_with_email() if guest.email.casefold() == email]
+    report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
+    is_invited = bool(tx.companies.list_invitations(parse_email(request.email).lower()))
+    if user := leave_companies(tx, context, parse_email(request.email).lower()):
+        tx.buyer_users.delete_account(user.account_id)
+    elif not (checkouts or room_guests or report_ids or is_invited):
+        raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
+    for orders in checkouts:
+        checkout.erase_checkout(mailbox, orders)
+    for guest in room_guests:
+        erasure.erase_guest(mailbox, guest.room_id, guest.seat)
+    for report_id in report_ids:
+        reports.erase_report(tx, report_id)
+    return ErasedGuestData(len(checkouts), len(room_guests), len(report_ids)), mailbox.post_commit
+
+
+def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str) -> None:
+    """Set a guest's email address and ask its owner for consent to updates. Raises InvalidInputError.
+
+    It can be set only once; otherwise a link holder could make this node email arbitrary addresses.
+    """
+    if guest.email:
+        raise InvalidInputError("Your email address has already been set.")
+    if not parse_email(email):
+        raise InvalidInputError("Enter your email address.")
+    tx.goal_rooms.save_guest(replace(guest, email=parse_email(email)))
+    request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email))
+
+
+def register_guest(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> str:
+    """Return the token of a new guest, and ask for consent to updates if *email* is given. Raises InvalidInputError."""
+    token = guest_links.issue_guest_token(tx, context, room_id, seat, parse_email(email))
+    request_email_consent(tx, context, room_id, seat, parse_email(email))
+    return token
+
+
+def request_email_consent(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str) -> None:
+    """Ask the owner of an address whether they want email about a room."""
+    subscription_id, scope = guest_links.get_subscription_id(room_id, seat), notifications.get_notification_scope(seat)
+    email_consent.request_consent(tx, context, subscription_id, email, room_id, scope)
+
+
+def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> HostedGuest:
+    room_query = " ".join(room.split()).casefold()
+    # Search all guests, not only the listed ones.
+    summaries = [summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)]
+    return _resolve_guest(_serialize_guests(tx, context, summaries), name)
+
+
+def _matches_room(summary: RoomSummaryRow, room_query: str) -> bool:
+    """Return whether the query is a prefix of the room's ID or title."""
+    if not room_query:
+        return False
+    by_id = len(room_query) >= MIN_ID_PREFIX_LENGTH and summary.room_id.hex().startswith(room_query)
+    return by_id or " ".join(summary.title.split()).casefold().startswith(room_query)
+
+
+def _resolve_guest(guests: list[HostedGuest], name: str) -> HostedGuest:
+    """Return the guest matching a name prefix. Raises NotFoundError or InvalidInputError."""
+    prefix = " ".join(name.split()).casefold()
+    matches = [guest for guest in guests if prefix and guest.name.casefold().startswith(prefix)]
+    matches = [guest for guest in matches if guest.name.casefold() == prefix] or matches
+    if not matches:
+        raise NotFoundError(
+            "No guest '{name}' was found in a matching room. See `coopnode room guest list`.", name=truncate_input(name)
+        )
+    if len(matches) > 1:
+        raise InvalidInputError("Several guests match. Enter more of the name and the room ID.")
+    return matches[0]
+
+
+OPERATIONS = (
+    query(ListRoomGuests, list_guests),
+    mutation(ResetGuestLink, reset_guest_link),
+    mutation(EraseRoomGuest, erase_room_guest),
+    mutation(EraseGuestData, erase_guest_by_email),
+)

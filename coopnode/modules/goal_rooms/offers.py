@@ -1,0 +1,171 @@
+"""Offers in a goal room: quotes at negotiated prices (`sales.orders.offers`) that the buyer accepts by ordering.
+
+Other participants cannot read the order, so the seller's node posts its number and status to the offer.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from itertools import count
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_minor, parse_money, parse_tax_rate_input
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.modules.goal_rooms import parsing, service
+from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor, edit_item
+from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text
+from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.goal_rooms.changes import OFFER
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders import offers
+from coopnode.sales.orders.buyer_automation import GUEST_SEAT
+from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
+
+log = logging.getLogger(__name__)
+DEFAULT_VALID_DAYS = 30
+VOID_STATUSES = frozenset({OrderStatus.REJECTED.value, OrderStatus.CANCELED.value})
+"""An offer whose order has one of these statuses can be accepted again."""
+ADDRESS_FIELDS = ("street", "postcode", "city", "region", "country")
+_LINE = re.compile(r"(?P<item>.+): (?:(?P<quantity>[^ ]+) x )?(?P<price>[^:+]+?)(?: \+ ?(?P<tax>[^:+]+))?")
+
+
+def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Make a binding offer. Each line names one of the member's SKUs, or describes something that is not listed."""
+    tx, context = actor.mailbox.tx, actor.mailbox.context
+    if actor.party[-1] != MEMBER_SEAT or actor.party == actor.room.buyer:
+        raise InvalidInputError("Only a member of the co-op other than the buyer can make an offer.")
+    terms, items, currency = SellerTerms(tx, context, context.member_id), list[OfferItem](), ""
+    for row in parsing.get_rows(form, "lines", _LINE, "Training: 2 x 1500 EUR + 19%"):
+        name = " ".join(require_text(row, "item", Message("Describe your offer.")).split())
+        listing = terms.get_listing(name)
+        price_minor, line_currency = parse_money(
+            get_text(row, "price"), currency or (listing or {}).get("currency", "")
+        )
+        if line_currency != (currency := currency or line_currency):
+            raise InvalidInputError("An offer needs exactly one currency. Make a separate offer for each.")
+        tax_bp = parse_tax_rate_input(row["tax"]) if get_text(row, "tax") else None
+        if isinstance(tax_bp, str):
+            raise InvalidInputError("Enter a tax rate with at most two decimals.")
+        if listing is not None and tax_bp is not None:
+            raise InvalidInputError("'{sku}' is taxed as in your catalog. Leave its tax rate empty.", sku=name)
+        quantity = decode_decimal(parsing.parse_decimal(get_text(row, "quantity") or "1"))
+        sku = name if listing is not None else f"offer-line-{len(items) + 1}"
+        items.append(OfferItem(sku, quantity, price_minor, name, tax_bp, tax_included=tax_bp is None))
+    fee_minor, fee_currency = parse_money(fee, currency) if (fee := get_text(form, "shipping")) else (None, currency)
+    if fee_currency != currency:
+        raise InvalidInputError("An offer needs exactly one currency. Make a separate offer for each.")
+    last_day_ms = (
+        parsing.get_date_ms(form, "expires", actor.now_ms) or (actor.now_ms // DAY_MS + DEFAULT_VALID_DAYS) * DAY_MS
+    )
+    offer = offers.create_offer(
+        tx,
+        context,
+        items,
+        buyer=actor.room.buyer,
+        until_ms=last_day_ms + DAY_MS - 1,
+        currency=currency,
+        shipping_fee_minor=fee_minor,
+    )
+    change = actor.add_item(OFFER, {"quote": msgspec.json.encode(offer), "text": get_text(form, "text")})
+    tx.goal_rooms.add_offer(actor.room.room_id, change["key"], bytes.fromhex(offer.id))
+    return [change]
+
+
+def decode_quote(item: RoomItem) -> SellerOffer | None:
+    """Return the prices of an offer, or None if its author's node has written invalid ones."""
+    try:
+        offer = msgspec.json.decode(item.get("quote"), type=SellerOffer)
+        offers.validate_offer(offer)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, InvalidInputError):
+        return None
+    return offer if item.author[-1] == MEMBER_SEAT else None
+
+
+def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Order an offer as the buyer, at the `total` that they saw. A guest enters their contact details."""
+    tx, context, room = actor.mailbox.tx, actor.mailbox.context, actor.room
+    item, is_guest = parsing.resolve_item(room, get_text(form, "key"), OFFER), actor.party[-1] != MEMBER_SEAT
+    if actor.party != room.buyer:
+        raise InvalidInputError("Only the buyer can accept an offer.")
+    offer, (token, order) = decode_quote(item), find_checkout(tx, context, room.room_id, item)
+    if order is not None:
+        return []  # A double submission.
+    if offer is None or has_lapsed(room, item) or offer.until_ms < actor.now_ms or is_taken(item) or room.outcome:
+        raise InvalidInputError("This offer can no longer be accepted. Ask the seller for a new one.")
+    seen, total = get_text(form, "total"), (offer.compute_total().total_minor, offer.currency)
+    if seen != format_minor(*total) and parse_money(seen) != total:  # Its author can edit an offer.
+        raise InvalidInputError(
+            "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
+        )
+    customer: dict[str, object] = {name: get_line(form, name) for name in ("name", "email") if get_text(form, name)}
+    if is_guest and len(customer) < 2:
+        raise InvalidInputError("Enter your name and email address for the order.")
+    if address := {name: get_line(form, name) for name in ADDRESS_FIELDS if get_text(form, name)}:
+        customer["shipping_address"] = address
+    elif is_guest and offer.delivery is not None:
+        raise InvalidInputError("This offer needs a shipping address.")
+    drafts = [checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer)]
+    _, post_commit = checkout.check_out(
+        tx, context, token, drafts, customer, {}, seat=GUEST_SEAT if is_guest else MEMBER_SEAT
+    )
+    actor.mailbox.post_commit.merge(post_commit)
+    return []
+
+
+def has_lapsed(room: GoalRoom, item: RoomItem) -> bool:
+    """Return whether an offer was deleted, or its author has left and so can no longer delete it."""
+    return not item.is_visible or room.get_active_participant(item.author) is None
+
+
+def is_taken(item: RoomItem) -> bool:
+    """Return whether the seller has reported a valid order for an offer."""
+    return item.get("status", OrderStatus.CANCELED.value) not in VOID_STATUSES
+
+
+def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> tuple[str, OrderRow | None]:
+    """Return the access token with which this node orders an offer, and the order unless there is no valid one."""
+    for attempt in count():
+        token = keystore.derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[
+            :28
+        ]
+        rows = tx.orders.list_by_cart(checkout.hash_access_token(token))
+        if not rows or rows[0].status not in VOID_STATUSES:
+            break
+    return token, rows[0] if rows else None
+
+
+def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:
+    """Withdraw this member's offers that have lapsed in a room, unless they have been ordered."""
+    for key, offer_id in tx.goal_rooms.list_offers(room.room_id):
+        item, row = room.room.items.get(key), tx.offers.get(offer_id)
+        if item and row and has_lapsed(room.room, item) and offers.get_accepting_order(tx, row) is None:
+            offers.withdraw_offer(tx, offer_id)
+
+
+def post_order_updates(mailbox: MessageBox) -> None:
+    """Post each status change of an order to the offer that it accepted, once."""
+    if not mailbox.can_auto_reply:  # After a restore, the updates may already have been posted.
+        return
+    for room_id, key, number, status in mailbox.tx.goal_rooms.list_changed_offers():
+        mailbox.tx.goal_rooms.set_offer_status(room_id, key, status)
+        loaded, _ = service.load_room(mailbox.tx, room_id)
+        if loaded is None or key not in loaded.room.items or not loaded.can_edit(loaded.room.items[key].author):
+            continue
+        try:
+            service.append_entry(mailbox, loaded, edit_item(loaded.room.items[key], number=number, status=status))
+        except NodeError as error:  # Over quota or removed, which must not block message delivery.
+            log.warning("Could not post an order update to room %s: %s", room_id.hex(), error)

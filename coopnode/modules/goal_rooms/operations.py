@@ -1,0 +1,276 @@
+"""Goal room operations for the CLI, web pages and API.
+
+`room.perform_action` runs the actions inside a room; the others list, show, create and remove rooms and invite
+participants.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import structs
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import translate_message
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.goal_rooms import (
+    action_registry,
+    guest_links,
+    guests,
+    notifications,
+    service,
+    testimonial_operations,
+    views,
+)
+from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor
+from coopnode.modules.goal_rooms.parsing import ActionInput
+from coopnode.modules.goal_rooms.room_templates import TEMPLATES
+from coopnode.modules.goal_rooms.rpc_schemas import (
+    CreateRoom,
+    GetRoom,
+    InviteToRoom,
+    ListRooms,
+    MarkRoomSeen,
+    PerformRoomAction,
+    RemoveRoom,
+    RoomInvitation,
+    RoomList,
+    RoomReference,
+)
+from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
+from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.storefronts.sections import resolve_member
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.goal_rooms.changes import TASK, ChangeKind, RoomHistoryAccess, RoomRole
+from coopnode.protocol.messaging import messages
+from coopnode.storage import Transaction
+
+ID_SUFFIX_LENGTH = 6
+"""Number of member ID digits appended to a duplicate participant name."""
+
+
+def list_rooms(tx: Transaction, context: NodeContext, request: ListRooms) -> RoomList:
+    """Return this member's rooms, most recently changed first."""
+    summaries = tx.goal_rooms.list_summaries()
+    room_ids = [summary.room_id for summary in summaries]
+    unseen = tx.notifications.get_unseen(notifications.NOTIFICATION_SCOPE, room_ids) if room_ids else {}
+    return RoomList([views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries])
+
+
+def get_room(tx: Transaction, context: NodeContext, request: GetRoom) -> RoomResponse:
+    """Return a room as one participant sees it."""
+    loaded = service.resolve_room(tx, context, request.room, request.seat)
+    return build_room_response(tx, context, loaded, request.seat, is_complete=request.is_complete)
+
+
+def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen) -> tuple[RoomReference, PostCommit]:
+    """Mark a room as viewed, so that new changes trigger notifications again."""
+    loaded = service.resolve_room(tx, context, request.room, request.seat)
+    tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(request.seat))
+    return RoomReference(loaded.room_id.hex()), PostCommit()
+
+
+def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> tuple[RoomInvitation, PostCommit]:
+    """Create a goal room, invite the sellers, propose the goal and add the template's plan."""
+    context.require_member()
+    mailbox, seat, prospect = MessageBox(tx, context), request.seat, " ".join(request.prospect.split())
+    name = " ".join(request.name.split()) or CatalogReader(tx, context).get_member_name(context.member_id)
+    fields: ChangeDict = {"title": " ".join(request.title.split()), "name": name}
+    if not fields["title"]:
+        raise InvalidInputError("Enter a short title.")
+    if prospect and request.buyer:
+        raise InvalidInputError("Specify either a member or a guest.")
+    guest_seat = MEMBER_SEAT + 1 if prospect else MEMBER_SEAT
+    if prospect:
+        _check_guest_name(prospect, [name])
+        fields["buyer"] = [messages.make_party_id(context.member_id, guest_seat), prospect]
+    elif request.buyer:
+        fields["buyer"] = list(_identify_member(mailbox, request.buyer, [name]))
+    loaded = service.create_room(mailbox, fields | ({"rfq": request.rfq} if request.rfq else {}), seat=seat)
+    token = guests.register_guest(tx, context, loaded.room_id, guest_seat, request.email) if prospect else ""
+    for member in request.invite:
+        loaded = _invite(mailbox, loaded, InviteToRoom("", member, role=RoomRole.SELLER, seat=seat))[0]
+    if request.goal:
+        loaded, _ = _apply_action(mailbox, loaded, "propose", request.goal, seat)
+    if request.template:
+        actor = RoomActor(mailbox, loaded.room, messages.make_party_id(context.member_id, seat))
+        loaded = service.append_entry(mailbox, loaded, *_build_plan(actor, request.template), seat=seat)
+    view = build_room_response(tx, context, loaded, seat)
+    return RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat), mailbox.post_commit
+
+
+def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
+    """Return the tasks of a built-in template, or of one of the member's rooms with the same relative due dates."""
+    room, tasks = actor.room, list[tuple[str, bool, int | None]]()
+    if template in TEMPLATES:
+        tasks += [(translate_message(task.title), task.is_for_buyer, task.days) for task in TEMPLATES[template].tasks]
+    elif actor.party[-1] == MEMBER_SEAT:
+        source = service.resolve_room(actor.mailbox.tx, actor.mailbox.context, template).room
+        for item in source.iter_items(TASK):
+            assignee, due_ms = source.participants.get(item.get("assignee")), item.get("due_ms")
+            days = due_ms and max(0, due_ms // DAY_MS - source.created_at_ms // DAY_MS)
+            tasks.append((item.get("title"), assignee is not None and assignee.side == source.buyer, days))
+    else:
+        raise InvalidInputError("Choose a template: {names}.", names=", ".join(TEMPLATES))
+    sellers = [party for party in room.signers if party != room.buyer]
+    return [
+        actor.add_item(
+            TASK,
+            {
+                "title": title,
+                "assignee": room.buyer if is_for_buyer else sellers[0] if len(sellers) == 1 else None,
+                "due_ms": None if days is None else (actor.now_ms // DAY_MS + days) * DAY_MS,
+            },
+        )
+        for title, is_for_buyer, days in tasks
+    ]
+
+
+def perform_room_action(
+    tx: Transaction, context: NodeContext, request: PerformRoomAction
+) -> tuple[RoomActionResponse, PostCommit]:
+    """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
+    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
+    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, request.seat)
+    key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
+    view = build_room_response(tx, context, loaded, request.seat)
+    return RoomActionResponse(**structs.asdict(view), key=key), mailbox.post_commit
+
+
+def invite_participant(
+    tx: Transaction, context: NodeContext, request: InviteToRoom
+) -> tuple[RoomInvitation, PostCommit]:
+    """Invite a member or guest to a goal room. For a guest, also return their access token and number in the room."""
+    mailbox = MessageBox(tx, context)
+    loaded, token, seat = _invite(mailbox, service.resolve_room(tx, context, request.room, request.seat), request)
+    view = build_room_response(tx, context, loaded, request.seat)
+    return RoomInvitation(**structs.asdict(view), access_token=token, seat=seat), mailbox.post_commit
+
+
+def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> tuple[RoomReference, PostCommit]:
+    """Delete this node's copy of a closed or left room. Other nodes keep theirs."""
+    loaded = service.resolve_room(tx, context, request.room)
+    if (
+        loaded.room.outcome is None
+        and loaded.room.get_active_participant(messages.make_party_id(context.member_id)) is not None
+    ):
+        raise InvalidInputError("Leave or close the room before deleting it.")
+    current, _ = service.load_room(tx, loaded.room_id)  # A former participant sees only an old state.
+    participants = [] if current is None or current.room.outcome is not None else current.room.participants.values()
+    guests = [
+        participant.name
+        for participant in participants
+        if participant.is_active and messages.get_party_member_id(participant.party) == context.member_id
+    ]
+    if guests and not tx.goal_rooms.is_removed(loaded.room_id):
+        raise InvalidInputError(
+            "Your node hosts {guests} in this room, who would lose access. Wait until it is closed.",
+            guests=", ".join(guests),
+        )
+    testimonial_operations.archive_testimonials(tx, context, loaded)
+    for guest in tx.goal_rooms.list_guests(loaded.room_id):
+        tx.email_subscriptions.delete(guest_links.get_subscription_id(loaded.room_id, guest.seat))
+    tx.goal_rooms.delete_room(loaded.room_id)
+    return RoomReference(loaded.room_id.hex()), PostCommit()
+
+
+def create_guest_room(
+    tx: Transaction, context: NodeContext, request: OpenRoomRequest, site_url: str = ""
+) -> tuple[OpenRoomResponse, PostCommit]:
+    """Create a room for a guest buyer and return it with their private link. Raises InvalidInputError or NodeError."""
+    if not request.name.strip():
+        raise InvalidInputError("Enter your name.")
+    seat = MEMBER_SEAT + 1
+    view, post_commit = create_room(
+        tx,
+        context,
+        CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat, template=request.template),
+    )
+    token = guests.register_guest(tx, context, bytes.fromhex(view.room), seat, request.email)
+    fields = {name: getattr(view, name) for name in RoomResponse.__struct_fields__}
+    return OpenRoomResponse(**fields, access_token=token, url=f"{site_url}/room/{token}"), post_commit
+
+
+# Helpers
+
+
+def _apply_action(
+    mailbox: MessageBox, loaded: LoadedRoom, action: str, form: ActionInput, seat: int
+) -> tuple[LoadedRoom, list[ChangeDict]]:
+    actor = RoomActor(mailbox, loaded.room, messages.make_party_id(mailbox.context.member_id, seat))
+    if loaded.room.get_active_participant(actor.party) is None:
+        raise InvalidInputError("You are no longer in this room. You can still read its earlier contents or delete it.")
+    changes = action_registry.run_action(actor, action, form)
+    return service.append_entry(mailbox, loaded, *changes, seat=seat), changes
+
+
+def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: InviteToRoom) -> tuple[LoadedRoom, str, int]:
+    """Return the room after an invitation, with the token and seat of a guest."""
+    tx, context, room = mailbox.tx, mailbox.context, loaded.room
+    name, token, seat = " ".join(request.guest.split()), "", MEMBER_SEAT
+    is_buyer = room.buyer == messages.make_party_id(context.member_id, request.seat)
+    role = request.role or (RoomRole.SELLER if is_buyer and not name else RoomRole.COLLEAGUE)
+    if role not in set(RoomRole) - {RoomRole.BUYER}:
+        raise InvalidInputError("The role must be colleague, expert, partner or seller.")
+    if bool(request.member.strip()) == bool(name):
+        raise InvalidInputError("Specify either a member or a guest.")
+    names = [participant.name for participant in room.participants.values() if participant.is_active]
+    if name:
+        _check_guest_name(name, names)
+        seat = guest_links.find_free_seat(context, room)
+        token = guests.register_guest(tx, context, loaded.room_id, seat, request.email)
+        party = messages.make_party_id(context.member_id, seat)
+    else:
+        party, name = _identify_member(mailbox, request.member, names)
+    access = RoomHistoryAccess.NO_CHAT if request.hide_chat_history else RoomHistoryAccess.ALL
+    change = {"type": ChangeKind.INVITE, "party": party, "name": name, "role": role, "history_access": access}
+    return service.append_entry(mailbox, loaded, change, seat=request.seat), token, seat
+
+
+def _check_guest_name(name: str, taken_names: Iterable[str]) -> None:
+    # Guests are identified by name, so a duplicate could never be issued a new link.
+    if name.casefold() in map(str.casefold, taken_names):
+        raise InvalidInputError("Someone in this room already has this name. Choose a different one.")
+
+
+def _identify_member(mailbox: MessageBox, text: str, taken_names: Iterable[str]) -> tuple[bytes, str]:
+    """Return a member's party ID and a name that no other participant has."""
+    member_id = resolve_member(mailbox.tx, mailbox.context, " ".join(text.split()))
+    name = CatalogReader(mailbox.tx, mailbox.context).get_member_name(member_id)
+    if name.casefold() in map(str.casefold, taken_names):  # Members choose their own names.
+        name = f"{name} ({member_id.hex()[:ID_SUFFIX_LENGTH]})"
+    return messages.make_party_id(member_id), name
+
+
+def build_room_response(
+    tx: Transaction, context: NodeContext, loaded: LoadedRoom, seat: int, *, is_complete: bool = False
+) -> RoomResponse:
+    """Return a participant's view of a room, with the members whose nodes are unreachable."""
+    viewer = messages.make_party_id(context.member_id, seat)
+    view = views.serialize_room(
+        tx, context, loaded.room, viewer, max_chat=None if is_complete else views.MAX_CHAT_MESSAGES
+    )
+    undelivered = tx.messages.list_unacknowledged()
+    member_ids = (
+        {messages.get_party_member_id(party) for party in loaded.room.participants}
+        if loaded.room.get_active_participant(viewer) is not None
+        else set()
+    )
+    unreachable = {pending.member_id for pending in undelivered if pending.attempts} & member_ids
+    names = sorted(CatalogReader(tx, context).get_member_name(member_id) for member_id in unreachable)
+    return structs.replace(view, unreachable_members=tuple(names))
+
+
+OPERATIONS = (
+    query(ListRooms, list_rooms),
+    query(GetRoom, get_room),
+    mutation(MarkRoomSeen, mark_room_seen),
+    mutation(CreateRoom, create_room),
+    mutation(PerformRoomAction, perform_room_action),
+    mutation(InviteToRoom, invite_participant),
+    mutation(RemoveRoom, remove_room),
+)

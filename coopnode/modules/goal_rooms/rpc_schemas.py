@@ -1,0 +1,348 @@
+"""Requests and results of the RPC operations on goal rooms, requests for quotation (RFQs) and testimonials.
+
+In requests, `room` is a prefix of a room's ID or title. `seat` selects who acts: 0 is this node's member, and higher
+numbers are the guests that it hosts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import TestimonialSchema
+from coopnode.common.rpc import RpcRequest
+from coopnode.modules.goal_rooms.schemas import RoomActionResponse, RoomResponse
+from coopnode.sales.guests.rpc_schemas import ErasedGuestData
+
+ActionValue = str | int | bool | Sequence[str | Mapping[str, str]]
+ActionFields = Mapping[str, ActionValue]
+"""The input of a room action, as entered by the user. `action_registry` lists the fields of each action."""
+
+
+# Rooms
+
+
+class RoomSummary(Struct, kw_only=True):
+    """The summary of one goal room in a list of rooms."""
+
+    room: str
+    title: str
+    role: str
+    status: str
+    pending_actions: list[str]
+    participant_count: int
+    due_ms: int | None
+    changed_ms: int
+    unread: list[str]
+    """The kinds of notification since the room was last viewed."""
+
+
+class RoomList(Struct):
+    """The member's rooms, most recently changed first."""
+
+    rooms: list[RoomSummary]
+
+
+class ListRooms(RpcRequest[RoomList], tag="room.list"):
+    """List the member's rooms."""
+
+
+class GetRoom(RpcRequest[RoomResponse], tag="room.show"):
+    """Get a room as one participant sees it."""
+
+    room: str
+    seat: int = 0
+    is_complete: bool = False
+    """Whether to include all chat messages instead of the latest."""
+
+
+class RoomReference(Struct):
+    """The full ID of the affected room."""
+
+    room: str
+
+
+class MarkRoomSeen(RpcRequest[RoomReference], tag="room.mark_seen"):
+    """Mark a room as viewed, so that new changes trigger notifications again."""
+
+    room: str
+    seat: int = 0
+
+
+class RoomInvitation(RoomResponse, frozen=True, kw_only=True):
+    """A room after it was created or someone was invited, with the access token of a new guest."""
+
+    access_token: str
+    """The token of the guest's private link; empty if no guest was added."""
+    seat: int
+
+
+class CreateRoom(RpcRequest[RoomInvitation], tag="room.create"):
+    """Create a goal room with this member as its buyer, or as a seller if `buyer` or `prospect` is given."""
+
+    title: str
+    invite: Sequence[str] = ()
+    """Members to invite as sellers."""
+    goal: ActionFields | None = None
+    """The fields of the `propose` action."""
+    name: str = ""
+    """The author's display name. Defaults to the member's name."""
+    rfq: str = ""
+    """Key of the buyer's RFQ that the room is about."""
+    seat: int = 0
+    template: str = ""
+    """The name of a built-in template, or one of this member's rooms whose tasks are copied."""
+    buyer: str = ""
+    """The member for whom the room is opened."""
+    prospect: str = ""
+    """The name of a buyer without a node, who gets a private link."""
+    email: str = ""
+    """The prospect's address for notifications."""
+
+
+class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action"):
+    """Perform a named action in a room."""
+
+    room: str
+    action: str
+    data: ActionFields
+    seat: int = 0
+
+
+class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
+    """Invite either a member, or a guest by name."""
+
+    room: str
+    member: str = ""
+    guest: str = ""
+    role: str = ""
+    """By default a seller if the buyer invites a member, and otherwise a colleague."""
+    email: str = ""
+    hide_chat_history: bool = False
+    seat: int = 0
+
+
+class RemoveRoom(RpcRequest[RoomReference], tag="room.remove"):
+    """Delete this node's copy of a room that was closed or left."""
+
+    room: str
+
+
+class AttachRoomFile(RpcRequest[RoomReference], tag="room.file.add"):
+    """Attach a file to a room."""
+
+    room: str
+    name: str
+    content: bytes
+    seat: int = 0
+
+
+class RoomFile(Struct):
+    """A decrypted attachment."""
+
+    name: str
+    content: bytes
+
+
+class GetRoomFile(RpcRequest[RoomFile], tag="room.file.get"):
+    """Get an attachment by a prefix of its key or name."""
+
+    room: str
+    file: str
+    seat: int = 0
+
+
+class CalendarUrl(Struct):
+    """The secret address of the member's calendar."""
+
+    path: str
+    url: str
+
+
+class GetCalendarUrl(RpcRequest[CalendarUrl], tag="room.calendar"):
+    """Get the member's calendar URL, creating it if necessary."""
+
+    reset: bool = False
+    """Whether to replace the URL, which revokes the old one."""
+
+
+# Guests
+
+
+class HostedGuest(Struct, kw_only=True):
+    """A guest who takes part in a room through this node."""
+
+    room: str
+    title: str
+    seat: int
+    name: str
+    role: str
+    status: str
+    email: str
+    created_ms: int
+    changed_ms: int
+
+
+class HostedGuestList(Struct):
+    """The guests that this node hosts in its most recently changed goal rooms."""
+
+    guests: list[HostedGuest]
+
+
+class ListRoomGuests(RpcRequest[HostedGuestList], tag="room.guest.list"):
+    """List the goal room guests that this node hosts, even in rooms that this member is not part of."""
+
+
+class GuestLink(Struct, kw_only=True):
+    """The token of a guest's private link."""
+
+    access_token: str
+    room: str
+    seat: int
+    name: str
+
+
+class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
+    """Replace a guest's private link and notify them by email."""
+
+    room: str
+    guest: str
+
+
+class EraseRoomGuest(RpcRequest[ErasedGuestData], tag="room.guest.erase"):
+    """Erase a guest's link and email address, and on all nodes the room itself if the guest opened it."""
+
+    room: str
+    guest: str
+
+
+# RFQ responses
+
+
+class SentRfqResponse(Struct, kw_only=True):
+    """Confirmation of a response, with the requester and the title of their RFQ."""
+
+    id: str
+    member: str
+    member_name: str
+    title: str
+
+
+class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
+    """Respond to a member's RFQ, replacing any earlier response to it."""
+
+    member: str
+    rfq: str
+    """Key or title prefix."""
+    text: str
+    kind: str = "offer"
+    """`offer`, `help`, or `goal` to discuss the goal first."""
+    skus: Sequence[str] = ()
+
+
+class RfqResponseView(Struct, kw_only=True):
+    """A sent or received response to a request for quotation (RFQ)."""
+
+    id: str
+    member: str
+    """The other member."""
+    member_name: str
+    rfq: str
+    title: str
+    """The RFQ's title; empty if it was withdrawn."""
+    is_rfq_open: bool
+    kind: str
+    text: str
+    skus: list[str]
+    at_ms: int
+    room: str | None
+    delivery_error: str
+    """Why a sent response has not been delivered yet, or empty."""
+
+
+class RfqResponseList(Struct):
+    """The member's RFQ responses, newest first."""
+
+    received: list[RfqResponseView]
+    sent: list[RfqResponseView]
+
+
+class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
+    """List the RFQ responses that this member has received and sent."""
+
+
+class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
+    """Invite the authors of responses to one RFQ to its goal room, creating the room if necessary."""
+
+    responses: Sequence[str]
+    """Each identified by its ID or author."""
+    title: str = ""
+
+
+# Testimonials
+
+
+class WrittenTestimonial(Struct):
+    """A testimonial and the name of the participant who received it."""
+
+    room: str
+    participant: str
+    testimonial: TestimonialSchema
+
+
+class WriteTestimonial(RpcRequest[WrittenTestimonial], tag="room.testimonial"):
+    """Sign a testimonial about a participant for the closed goal."""
+
+    room: str
+    participant: str
+    text: str = ""
+    seat: int = 0
+
+
+class ListedTestimonial(TestimonialSchema, frozen=True, kw_only=True):
+    """A testimonial with its publication status."""
+
+    is_published: bool = True
+    room: str | None = None
+    """The room that it was written in. Known only for the member's own testimonials, until the room is deleted."""
+    room_title: str = ""
+
+
+class MemberTestimonials(Struct):
+    """A member's testimonials, newest first."""
+
+    name: str
+    testimonials: list[ListedTestimonial]
+
+
+class ListTestimonials(RpcRequest[MemberTestimonials], tag="testimonial.list"):
+    """List this member's testimonials, or the published ones of `member`."""
+
+    member: str = ""
+
+
+class PublishedTestimonial(PublishResult):
+    """The testimonial that was published."""
+
+    testimonial: TestimonialSchema
+
+
+class PublishTestimonial(RpcRequest[PublishedTestimonial], tag="testimonial.publish"):
+    """Publish a received testimonial: the one whose key starts with `key`, or the latest one from `room`."""
+
+    key: str = ""
+    room: str = ""
+
+
+class HiddenTestimonial(PublishResult):
+    """The key of the testimonial that was hidden."""
+
+    key: str
+
+
+class HideTestimonial(RpcRequest[HiddenTestimonial], tag="testimonial.hide"):
+    """Unpublish a testimonial by `key` prefix. It remains in its room."""
+
+    key: str

@@ -1,0 +1,202 @@
+"""Goal room pages for guests: start from a goal, then use the room through a private link.
+
+The link is a bearer token, so the pages are never cached or indexed. This node signs on behalf of its guests, which the
+pages disclose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+from markupsafe import Markup
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common import qr
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.modules.goal_rooms import forms as goal_room_forms
+from coopnode.modules.goal_rooms import guest_links, guests, service
+from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
+from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
+from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.cart import guest_retention
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, read_form
+from coopnode.web.api.catalog import get_site_url
+from coopnode.web.middleware import csrf
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.checkout import CheckoutService
+from coopnode.web.shop.cart import mark_no_store
+
+PATH, NEW_GOAL_PATH = "/room", "/goal"
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+    """Return the guest goal room routes."""
+    auth = AdminAuth(node, cache)
+
+    # New room
+
+    async def show_goal_form(request: web.Request) -> web.Response:
+        """Show a guest the form for a new goal room. `invite` preselects a member to invite.
+
+        Logged-in members are redirected to the admin page.
+        """
+        if await auth.is_allowed(request, Permission.PURCHASING_WRITE):
+            return mark_no_store(
+                see_other("/admin/rooms", **({"invite": request.query["invite"]} if "invite" in request.query else {}))
+            )
+        return await render_goal_form(request, request.query, "")
+
+    async def render_goal_form(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.Response:
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "submitted": form,
+                "selected_ids": goal_room_forms.parse_invitees(form),
+                "member_choices": goal_room_forms.list_member_choices(catalog),
+                "is_open": checkout.accepts_guests,
+                "can_send_email": can_send_email(node),
+                "error_message": error_message,
+            }
+
+        return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
+
+    async def create_room(request: web.Request) -> web.Response:
+        """Create a goal room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite`."""
+        csrf.check_origin(request, node.context.config.public_url)
+        form = await read_form(request)
+        try:
+            title, goal = goal_room_forms.parse_new_room(form)
+            invitees = goal_room_forms.parse_invitees(form)
+            if not 0 < len(invitees) <= goal_room_forms.MAX_INITIAL_INVITEES:
+                raise InvalidInputError("Select between 1 and 8 members.")
+            await checkout.check_room_limit(request)
+
+            name, email = form.get("name", ""), form.get("email", "")
+            new_room = OpenRoomRequest(
+                name=name,
+                title=title,
+                invite=tuple(invitees),
+                goal=goal,
+                email=email,
+                template=form.get("template", ""),
+            )
+            result = await node.run_action(lambda tx: room_operations.create_guest_room(tx, node.context, new_room))
+        except NodeError as error:
+            return await render_goal_form(request, form, translate_message(error), error.status)
+        return mark_no_store(see_other(f"{PATH}/{result.access_token}"))
+
+    # Existing room
+
+    async def show_room(request: web.Request) -> web.Response:
+        """Show a goal room to a guest and mark it as read."""
+        guest = await require_guest(request)
+        response = await render_room(request, guest, {}, "")
+        await node.execute(MarkRoomSeen(guest.room_id.hex(), guest.seat))
+        return response
+
+    async def render_room(
+        request: web.Request, guest: RoomGuestRow, form: Form, error_message: str, status: int = 200
+    ) -> web.Response:
+        room_path, room = _get_room_path(request), guest.room_id.hex()
+        subscription_id = guest_links.get_subscription_id(guest.room_id, guest.seat)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            values = goal_room_forms.build_room_context(
+                tx, node.context, catalog, request, room, room_path, form, guest.seat
+            )
+            qr_code = Markup(qr.render_qr_svg(f"{get_site_url(node)}{room_path}"))  # noqa: S704 - (a QR code that we generate ourselves)
+            return {
+                **values,
+                "done": "",
+                "error_message": error_message,
+                "qr_code": qr_code,
+                "email": guest.email,
+                "email_consent": tx.email_subscriptions.get_consent(subscription_id).name,
+                "retention_days": node.context.config.guest_retention_days,
+                "inactive_days": max(node.context.config.guest_retention_days, guest_retention.INACTIVE_DAYS),
+                "can_send_email": can_send_email(node),
+            }
+
+        response = mark_no_store(await render_page(node, cache, request, "goal_room/layout.html", build, status=status))
+        response.headers["X-Robots-Tag"] = "noindex"
+        return response
+
+    async def post_action(request: web.Request) -> web.Response:
+        """Perform the goal room action named by the form field `action`."""
+        csrf.check_origin(request, node.context.config.public_url)
+        guest, form = await require_guest(request), await read_form(request)
+
+        def perform(tx: Transaction) -> tuple[object, PostCommit]:
+            return goal_room_forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
+
+        try:
+            checkout.check_action_limit(guest)
+            if form.get("member", "").strip():  # Inviting a member creates work for their node.
+                await checkout.check_room_limit(request)
+            result = await node.run_action(perform)
+        except NodeError as error:
+            return await render_room(request, guest, form, translate_message(error), error.status)
+        tab = goal_room_forms.get_tab(request)
+        return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), tab, result))
+
+    async def attach_file(request: web.Request) -> web.Response:
+        """Attach the uploaded file to a goal room."""
+        csrf.check_origin(request, node.context.config.public_url)
+        guest = await require_guest(request)
+        try:
+            checkout.check_action_limit(guest)
+            name, content = await goal_room_forms.read_upload(request)
+            loaded = await node.read(service.require_room, node.context, guest.room_id, guest.seat)
+            if loaded.causal_order.order[0].author[-1]:  # Anyone can open a room as a guest, and files take disk space.
+                await checkout.check_room_limit(request)
+            await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
+        except NodeError as error:
+            return await render_room(request, guest, {}, translate_message(error), error.status)
+        return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), "messages"))
+
+    async def download_file(request: web.Request) -> web.Response:
+        """Download a file that is attached to a goal room."""
+        guest = await require_guest(request)
+        file = GetRoomFile(guest.room_id.hex(), request.match_info["file"], guest.seat)
+        return await node.read(goal_room_forms.file_response, node.context, file)
+
+    async def export_room(request: web.Request) -> web.Response:
+        """Download a goal room's contents as JSON."""
+        guest = await require_guest(request)
+        return await node.read(goal_room_forms.export_response, node.context, guest.room_id.hex(), guest.seat)
+
+    async def erase_guest(request: web.Request) -> web.Response:
+        """Erase the guest's data."""
+        csrf.check_origin(request, node.context.config.public_url)
+        await node.run_action(lambda tx: guests.erase_by_token(tx, node.context, request.match_info["token"]))
+        return mark_no_store(see_other("/cart/erased"))
+
+    async def require_guest(request: web.Request) -> RoomGuestRow:
+        """Return the goal room guest that the private link belongs to. Raises NotFoundError."""
+        return await node.read(guest_links.require_guest_by_token, request.match_info["token"])
+
+    yield web.get(NEW_GOAL_PATH, show_goal_form)
+    yield web.post(NEW_GOAL_PATH, create_room)
+    yield web.get(f"{PATH}/{{token}}", show_room)
+    yield web.post(f"{PATH}/{{token}}", post_action)
+    yield web.post(f"{PATH}/{{token}}/files", attach_file)
+    yield web.get(f"{PATH}/{{token}}/files/{{file}}", download_file)
+    yield web.post(f"{PATH}/{{token}}/erase", erase_guest)
+    yield web.get(f"{PATH}/{{token}}/export", export_room)
+
+
+def can_send_email(node: NodeRuntime) -> bool:
+    """Return whether an SMTP server is configured."""
+    return bool(node.context.config.smtp_server)
+
+
+def _get_room_path(request: web.Request) -> str:
+    return f"{PATH}/{request.match_info['token']}"

@@ -1,0 +1,361 @@
+"""Operations for writing, publishing and hiding testimonials.
+
+The buyer signs a testimonial and delivers it inside the room. Only the member it is about can publish it in their
+catalog or withdraw it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from msgspec import structs
+
+from coopnode.catalog import publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import TestimonialSchema
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json
+from coopnode.core import own_records, rpc
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.modules.goal_rooms import service, testimonials
+from coopnode.modules.goal_rooms.rpc_schemas import (
+    HiddenTestimonial,
+    HideTestimonial,
+    ListedTestimonial,
+    ListTestimonials,
+    MemberTestimonials,
+    PublishedTestimonial,
+    PublishTestimonial,
+    WriteTestimonial,
+    WrittenTestimonial,
+)
+from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.goal_rooms.tables import ArchivedTestimonialRow
+from coopnode.modules.storefronts.sections import resolve_member
+from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
+from coopnode.protocol.catalog.records import TESTIMONIAL
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.goal_rooms import testimonial
+from coopnode.protocol.goal_rooms.changes import READING, ChangeKind
+from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomParticipant
+from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.storage import Transaction
+
+_MAX_GOAL_BYTES = 500
+
+
+# Buyer
+
+
+def write_testimonial(
+    tx: Transaction, context: NodeContext, request: WriteTestimonial
+) -> tuple[WrittenTestimonial, PostCommit]:
+    """Sign a testimonial as the buyer and give it to the participant it is about.
+
+    It includes the text, result and metrics of the room's closed goal.
+    """
+    seat = request.seat
+    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, seat)
+    require_can_send(context)
+    own_party = messages.make_party_id(context.member_id, seat)
+    if own_party != loaded.room.buyer:
+        raise InvalidInputError("Only the buyer can write testimonials.")
+    goal, subject = _ClosedGoal(loaded), _resolve_subject(loaded, request.participant)
+    if get_party_member_id(subject.party) == context.member_id:
+        raise InvalidInputError(
+            "You cannot write a testimonial for {name}, because they run the site that hosts you in this room.",
+            name=subject.name,
+        )
+    fields = {
+        "buyer": own_party,
+        "epoch": context.publisher.get_epoch(tx),
+        "subject": get_party_member_id(subject.party),
+        "goal": goal.summary,
+        "result": goal.outcome.result.value,
+        "text": request.text.replace("\r\n", "\n").strip(),
+        "metrics": [list(metric) for metric in goal.get_metrics()],
+        "at_ms": context.env.now_ms(),
+    }
+    try:
+        signed = testimonial.sign_testimonial(
+            fields, coop_id=context.require_membership().origin_id, seed=context.keys.signing_seed
+        )
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "The testimonial could not be saved: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+    change = {"type": ChangeKind.TESTIMONIAL, "party": subject.party, "testimonial": signed.signed.to_bytes()}
+    service.append_entry(mailbox, loaded, change, seat=seat)
+    view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
+    return WrittenTestimonial(loaded.room_id.hex(), subject.name, view), mailbox.post_commit
+
+
+class TestimonialCandidate(NamedTuple):
+    """A participant whom the buyer can write a testimonial for."""
+
+    party: str
+    name: str
+    is_submitted: bool
+    preview: TestimonialSchema
+    """The testimonial as it would be published, with the text of any submitted one."""
+
+
+def list_testimonial_candidates(
+    context: NodeContext, catalog: CatalogReader, loaded: LoadedRoom, own_party: bytes
+) -> list[TestimonialCandidate]:
+    """Return the participants the buyer can write a testimonial for, each with a preview.
+
+    The list is empty unless the viewer is the buyer and the goal has been closed.
+    """
+    room = loaded.room
+    if own_party != room.buyer or room.outcome is None:
+        return []
+    goal, candidates = _ClosedGoal(loaded), []
+    for participant in room.participants.values():
+        if participant.party[-1] != MEMBER_SEAT or get_party_member_id(participant.party) == context.member_id:
+            continue
+        existing = [testimonial.decode_testimonial(data) for data in room.testimonials.get(participant.party, ())]
+        last = existing[-1] if existing else None
+        preview = TestimonialSchema(
+            key="",
+            member=get_party_member_id(participant.party).hex(),
+            buyer=context.member_id.hex(),
+            buyer_name=catalog.get_member_name(context.member_id),
+            buyer_status="active",
+            is_guest=own_party[-1] != MEMBER_SEAT,
+            goal=goal.summary,
+            result=goal.outcome.result.value,
+            text="" if last is None else last.text,
+            metrics=testimonials.serialize_metrics(goal.get_metrics()),
+            at_ms=context.env.now_ms(),
+            age_s=0,
+        )
+        candidates.append(TestimonialCandidate(participant.party.hex(), participant.name, last is not None, preview))
+    return candidates
+
+
+def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
+    """Return the participant that a testimonial is about, by name or ID.
+
+    Raises NotFoundError or InvalidInputError.
+    """
+    query = " ".join(text.split()).casefold()
+    others = [
+        participant for participant in loaded.room.participants.values() if participant.party != loaded.room.buyer
+    ]
+    matches = [
+        participant for participant in others if query in (participant.party.hex(), participant.name.casefold())
+    ] or [participant for participant in others if query and participant.name.casefold().startswith(query)]
+    if not matches:
+        raise NotFoundError(
+            "No participant is named '{query}'. Participants: {names}.",
+            query=text,
+            names=", ".join(participant.name for participant in others) or Message("nobody"),
+        )
+    if len(matches) > 1:
+        raise InvalidInputError("Several participants match '{query}'. Enter more of the name.", query=text)
+    if matches[0].party[-1] != MEMBER_SEAT:
+        raise InvalidInputError(
+            "{name} is a guest and has no profile on which to publish a testimonial.", name=matches[0].name
+        )
+    return matches[0]
+
+
+class _ClosedGoal:
+    """A room's closed goal, as a testimonial states it."""
+
+    def __init__(self, loaded: LoadedRoom) -> None:
+        if loaded.room.outcome is None:
+            raise InvalidInputError(
+                "Close the goal with `coopnode room close` first. A testimonial states its outcome."
+            )
+        self._room = loaded.room
+        self.outcome: GoalOutcome = loaded.room.outcome
+
+    @property
+    def summary(self) -> str:
+        """The goal's text on one line, truncated to fit in a testimonial."""
+        terms = self.outcome.terms
+        line = " ".join((self._room.title if terms is None else terms["goal"]).split())
+        data = line.encode()
+        return line if len(data) <= _MAX_GOAL_BYTES else f"{data[: _MAX_GOAL_BYTES - 3].decode(errors='ignore')}…"
+
+    def get_metrics(self) -> list[MetricRow]:
+        """Return name, unit, baseline, target and latest reading for each metric."""
+        readings = sorted(self._room.iter_items(READING), key=lambda reading: reading.get("date_ms"))
+        last = {reading.get("metric"): reading.get("value") for reading in readings}
+        terms = self.outcome.terms or {}
+        return [
+            (metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"]))
+            for metric in terms.get("metrics", ())
+        ]
+
+
+# Subject
+
+
+@dataclass(frozen=True, slots=True)
+class _ReceivedTestimonial:
+    """A testimonial that a buyer has given to this member."""
+
+    testimonial: SignedTestimonial
+    room: str
+    """Room ID in hex, or "" if the room has been deleted."""
+    title: str
+
+
+def list_testimonials(tx: Transaction, context: NodeContext, request: ListTestimonials) -> MemberTestimonials:
+    """Return this member's testimonials, published or not, or the published ones of another member."""
+    catalog = CatalogReader(tx, context)
+    if request.member.strip():
+        member_id = resolve_member(tx, context, request.member)
+        published = testimonials.serialize_published_testimonials(tx, context, catalog, member_id)
+        listed = [ListedTestimonial(**structs.asdict(view)) for view in published]
+    else:
+        member_id, listed = context.member_id, list_received_testimonials(tx, context, catalog)
+    return MemberTestimonials(catalog.get_member_name(member_id), listed)
+
+
+def publish_testimonial(
+    tx: Transaction, context: NodeContext, request: PublishTestimonial
+) -> tuple[PublishedTestimonial, PostCommit]:
+    """Publish a testimonial, replacing any published one by the same buyer for the same goal."""
+    key, room = request.key, request.room
+    room_id = service.resolve_room(tx, context, room).room_id.hex() if room.strip() else ""
+    received = _load_received(tx, context)
+    matches = (
+        [candidate for candidate in received if candidate.room == room_id][:1]
+        if room_id
+        else _filter_by_key(received, key)
+    )
+    if not matches:
+        raise NotFoundError("Testimonial not found. See `coopnode testimonial list`.")
+    if len(matches) > 1:
+        raise InvalidInputError("Several testimonials begin with '{key}'. Enter more of the key.", key=key)
+    signed = matches[0].testimonial
+    try:
+        testimonials.check_testimonial(context, signed, context.member_id)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "This testimonial is invalid: {detail}.", detail=error.detail, code=error.reason.value
+        ) from (error)
+    published = own_records.get_own_records(tx, context, TESTIMONIAL)
+    rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"signed": signed.signed.to_bytes()})]
+    for other in received:
+        is_same = (other.room, other.testimonial.buyer, other.testimonial.goal) == (
+            matches[0].room,
+            signed.buyer,
+            signed.goal,
+        )
+        if is_same and other.testimonial.key != signed.key and other.testimonial.key in published:
+            rows.append((TESTIMONIAL, other.testimonial.key, None))
+    if signed.key not in published and len(published) - len(rows) + 1 >= testimonials.MAX_TESTIMONIALS:
+        raise InvalidInputError(
+            "You can publish at most {limit} testimonials. Hide one first.", limit=testimonials.MAX_TESTIMONIALS
+        )
+    post_commit = own_records.publish_records(tx, context, rows)
+    view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
+    return PublishedTestimonial(publication_status.get_publication_status(tx, context), view), post_commit
+
+
+def hide_testimonial(
+    tx: Transaction, context: NodeContext, request: HideTestimonial
+) -> tuple[HiddenTestimonial, PostCommit]:
+    """Unpublish a testimonial. It remains in its room."""
+    query = request.key.strip().lower().encode()
+    matches = [
+        record_key
+        for record_key in own_records.get_own_records(tx, context, TESTIMONIAL)
+        if query and record_key.startswith(query)
+    ]
+    if len(matches) != 1:
+        raise NotFoundError(
+            "'{key}' does not match exactly one published testimonial. See `coopnode testimonial list`.",
+            key=request.key,
+        )
+    post_commit = own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
+    return HiddenTestimonial(publication_status.get_publication_status(tx, context), matches[0].decode()), post_commit
+
+
+def list_received_testimonials(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader
+) -> list[ListedTestimonial]:
+    """Return the valid testimonials about this member, newest first, with their publication state."""
+    published = own_records.get_own_records(tx, context, TESTIMONIAL)
+    rows = []
+    for item in _load_received(tx, context):
+        try:
+            testimonials.check_testimonial(context, item.testimonial, context.member_id)
+        except ProtocolError:
+            continue
+        view = testimonials.serialize_testimonial(context, catalog, item.testimonial)
+        rows.append(
+            ListedTestimonial(
+                **structs.asdict(view),
+                is_published=item.testimonial.key in published,
+                room=item.room or None,
+                room_title=item.title,
+            )
+        )
+    return rows
+
+
+def _filter_by_key(received: list[_ReceivedTestimonial], key: str) -> list[_ReceivedTestimonial]:
+    query = key.strip().lower().encode()
+    return [item for item in received if query and item.testimonial.key.startswith(query)]
+
+
+def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTestimonial]:
+    """Return all locally stored testimonials about this member, newest first."""
+    own_party = messages.make_party_id(context.member_id)
+    by_key: dict[bytes, _ReceivedTestimonial] = {}
+    for summary in tx.goal_rooms.list_summaries():
+        # Building a room is slow, and few rooms contain a testimonial.
+        if not any(b"testimonial" in (row.content or b"") for row in tx.goal_rooms.list_entries(summary.room_id)):
+            continue
+        loaded, _ = service.load_room(tx, summary.room_id)
+        for data in () if loaded is None else loaded.room.testimonials.get(own_party, ()):
+            _add_received(by_key, context, data, summary.room_id.hex(), summary.title)
+    for archived in tx.goal_rooms.list_archived_testimonials():
+        if archived.key not in by_key:
+            _add_received(by_key, context, archived.data, "", archived.title)
+    for key, value in own_records.get_own_records(tx, context, TESTIMONIAL).items():
+        signed = testimonials.parse_testimonial_record(context, context.member_id, key, value)
+        if signed is not None and key not in by_key:
+            by_key[key] = _ReceivedTestimonial(signed, "", "")
+    return sorted(by_key.values(), key=lambda item: (-item.testimonial.at_ms, item.testimonial.key))
+
+
+def archive_testimonials(tx: Transaction, context: NodeContext, loaded: LoadedRoom) -> None:
+    """Save the testimonials about this member from a room that is about to be deleted."""
+    for data in loaded.room.testimonials.get(messages.make_party_id(context.member_id), ()):
+        try:
+            signed = testimonial.decode_testimonial(data)
+        except ProtocolError:
+            continue
+        if signed.subject_id == context.member_id:
+            tx.goal_rooms.archive_testimonial(ArchivedTestimonialRow(signed.key, data, loaded.room.title))
+
+
+def _add_received(
+    by_key: dict[bytes, _ReceivedTestimonial], context: NodeContext, data: bytes, room: str, title: str
+) -> None:
+    try:
+        signed = testimonial.decode_testimonial(data)
+    except ProtocolError:
+        return
+    if signed.subject_id == context.member_id:
+        by_key[signed.key] = _ReceivedTestimonial(signed, room, title)
+
+
+OPERATIONS = (
+    rpc.mutation(WriteTestimonial, write_testimonial),
+    rpc.query(ListTestimonials, list_testimonials),
+    rpc.mutation(PublishTestimonial, publish_testimonial),
+    rpc.mutation(HideTestimonial, hide_testimonial),
+)

@@ -1,0 +1,381 @@
+"""Views of a goal room, shared by web pages, the CLI and the API.
+
+Due and overdue flags depend on the current time; everything else comes from the room's log entries.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, Literal, TypedDict
+
+from msgspec import structs
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import translate_message
+from coopnode.core.context import NodeContext
+from coopnode.modules.goal_rooms import offers, what_if_tables
+from coopnode.modules.goal_rooms.notifications import (
+    get_pending_actions,
+    get_pending_handovers,
+    get_pending_proposals,
+    is_declined,
+    is_finished,
+    is_unanswered_by,
+    iter_due_times,
+)
+from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
+from coopnode.modules.goal_rooms.schemas import (
+    GoalComparisonSchema,
+    GoalMetricSchema,
+    GoalOutcomeSchema,
+    MetricReadingSchema,
+    OfferLineSchema,
+    PromiseSchema,
+    RejectedRoomActionSchema,
+    RoomCommitmentSchema,
+    RoomFileSchema,
+    RoomHandoverSchema,
+    RoomMessageSchema,
+    RoomOfferSchema,
+    RoomParticipantSchema,
+    RoomResponse,
+    RoomScenarioSchema,
+    RoomTaskSchema,
+    RoomTermsSchema,
+    ScenarioRowSchema,
+    TermsDeclineSchema,
+    TermsSignatureSchema,
+    TrackedMetricSchema,
+)
+from coopnode.modules.goal_rooms.tables import RoomSummaryRow
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO, TASK
+from coopnode.protocol.goal_rooms.models import GoalProposal, GoalRoom, RoomChatMessage, RoomItem, RoomParticipant
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
+from coopnode.storage import Transaction
+
+MAX_CHAT_MESSAGES = 500
+"""Only the latest messages are shown."""
+MAX_PROPOSALS = 20
+MAX_REJECTED_CHANGES = 200
+"""Only the latest proposals and rejected changes are shown, so that flooding cannot make a room unreadable."""
+
+
+def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) -> RoomSummary:
+    """Return the summary of one goal room for a list of rooms."""
+    return RoomSummary(
+        room=summary.room_id.hex(),
+        title=summary.title,
+        role=summary.role,
+        status=summary.status,
+        pending_actions=summary.pending_actions.split(),
+        participant_count=summary.participant_count,
+        due_ms=summary.due_ms or None,
+        changed_ms=summary.changed_ms,
+        unread=sorted(set(unread)),
+    )
+
+
+def serialize_room(
+    tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, *, max_chat: int | None = MAX_CHAT_MESSAGES
+) -> RoomResponse:
+    """Return a room as one participant sees it. With *max_chat* None, include the whole chat."""
+    serializer = _RoomSerializer(tx, context, room, viewer)
+    participant = room.participants[viewer]
+    pending_actions = get_pending_actions(room, viewer) if participant.is_active else []
+    declined = [
+        proposal for proposal in room.proposals.values() if not proposal.is_adopted and is_declined(room, proposal)
+    ]
+    rejected = [record for record in room.history if record.reason is not None]
+    return RoomResponse(
+        room=room.room_id.hex(),
+        title=room.title,
+        created_ms=room.created_at_ms,
+        rfq=room.rfq_key or None,
+        viewer_name=serializer.get_name(viewer),
+        role=participant.role.value,
+        is_active=participant.is_active,
+        is_buyer=viewer == room.buyer,
+        status="left" if not participant.is_active else "closed" if room.outcome else "open",
+        pending_actions=tuple(action.value for action in pending_actions),
+        due_ms=min(iter_due_times(room, viewer), default=None),
+        participants=tuple(map(serializer.serialize_participant, room.participants.values())),
+        terms=None if room.adopted_proposal is None else serializer.serialize_proposal(room.adopted_proposal),
+        proposals=tuple(map(serializer.serialize_proposal, reversed(get_pending_proposals(room)[-MAX_PROPOSALS:]))),
+        declined_proposals=tuple(map(serializer.serialize_proposal, declined[-MAX_PROPOSALS:])),
+        scenarios=tuple(serializer.serialize_scenarios()),
+        tasks=tuple(map(serializer.serialize_task, room.iter_items(TASK))),
+        commitments=tuple(map(serializer.serialize_commitment, room.iter_items(COMMITMENT))),
+        metrics=tuple(serializer.serialize_metrics()),
+        offers=tuple(serializer.serialize_offers()),
+        files=tuple(map(serializer.serialize_file, room.iter_items(FILE))),
+        handovers=tuple(serializer.serialize_handovers()),
+        messages=tuple(map(serializer.serialize_message, room.chat[-max_chat if max_chat else 0 :])),
+        outcome=None
+        if room.outcome is None
+        else GoalOutcomeSchema(result=room.outcome.result.value, reason=room.outcome.reason, at_ms=room.outcome.at_ms),
+        rejected_changes=tuple(
+            RejectedRoomActionSchema(
+                author=serializer.get_name(record.entry.author), at_ms=record.entry.at_ms, reason=record.detail
+            )
+            for record in rejected[-MAX_REJECTED_CHANGES:]
+        ),
+    )
+
+
+class _CommonItemFields(TypedDict):
+    """The fields of `RoomItemView`, as keyword arguments for its subclasses."""
+
+    key: str
+    author: str
+    at_ms: int
+    assignee: str
+    is_mine: bool
+
+
+class _RoomSerializer:
+    """Serializes the parts of one room for one viewer."""
+
+    def __init__(self, tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes) -> None:
+        self._tx, self._context, self._room, self._viewer = tx, context, room, viewer
+        self._catalog, self._now_ms = CatalogReader(tx, context), context.env.now_ms()
+
+    def get_name(self, party: bytes | None) -> str:
+        """Return a participant's name, an ID prefix if they are unknown, or "" for None."""
+        if party is None:
+            return ""
+        participant = self._room.participants.get(party)
+        return party.hex()[:12] if participant is None else participant.name
+
+    def serialize_participant(self, participant: RoomParticipant) -> RoomParticipantSchema:
+        """Serialize a current or former participant."""
+        party, member_id = participant.party, get_party_member_id(participant.party)
+        return RoomParticipantSchema(
+            party=party.hex(),
+            name=participant.name,
+            role=participant.role.value,
+            is_active=participant.is_active,
+            is_me=party == self._viewer,
+            leave_reason=participant.leave_reason,
+            member=member_id.hex(),
+            member_name=self._catalog.get_member_name(member_id),
+            is_guest=bool(party[-1]),
+            side=participant.side.hex(),
+        )
+
+    def serialize_message(self, message: RoomChatMessage) -> RoomMessageSchema:
+        """Serialize a chat message."""
+        return RoomMessageSchema(
+            author=self.get_name(message.author),
+            is_me=message.author == self._viewer,
+            text=message.text,
+            at_ms=message.at_ms,
+        )
+
+    def serialize_proposal(self, proposal: GoalProposal) -> RoomTermsSchema:
+        """Serialize a proposed goal with the participants who signed it."""
+        terms = proposal.terms
+        pending_signers = [party for party in self._room.signers if is_unanswered_by(proposal, party)]
+        return RoomTermsSchema(
+            proposal=proposal.proposal_id.hex(),
+            author=self.get_name(proposal.author),
+            at_ms=proposal.at_ms,
+            reason=proposal.reason,
+            goal=terms["goal"],
+            problem=terms.get("problem", ""),
+            constraints=terms.get("constraints", ""),
+            budget=PriceSchema.from_minor(terms["budget_minor"], terms["currency"]) if "currency" in terms else None,
+            metrics=tuple(map(_serialize_metric, terms["metrics"])),
+            signatures=tuple(
+                TermsSignatureSchema(name=self.get_name(party), at_ms=at_ms) for party, at_ms in proposal.agreed.items()
+            ),
+            pending_signers=tuple(map(self.get_name, pending_signers)),
+            declines=tuple(
+                TermsDeclineSchema(name=self.get_name(party), reason=reason)
+                for party, reason in proposal.declined.items()
+            ),
+            needs_my_response=self._viewer in pending_signers,
+        )
+
+    def _get_common_fields(self, item: RoomItem) -> _CommonItemFields:
+        return _CommonItemFields(
+            key=item.key.hex(),
+            author=self.get_name(item.author),
+            at_ms=item.at_ms,
+            assignee=self.get_name(item.get("assignee")),
+            is_mine=item.get("assignee") == self._viewer,
+        )
+
+    def serialize_task(self, item: RoomItem) -> RoomTaskSchema:
+        """Serialize a task."""
+        due_ms = item.get("due_ms")
+        return RoomTaskSchema(
+            **self._get_common_fields(item),
+            title=item.get("title"),
+            text=item.get("text"),
+            due_ms=due_ms,
+            status=item.get("status", "open"),
+            is_overdue=due_ms is not None and not is_finished(item) and due_ms + DAY_MS <= self._now_ms,
+        )
+
+    def serialize_commitment(self, item: RoomItem) -> RoomCommitmentSchema:
+        """Serialize a commitment (a promised deliverable) with the assignee's response."""
+        return RoomCommitmentSchema(
+            **self._get_common_fields(item),
+            text=item.get("text"),
+            due_ms=item.get("due_ms"),
+            response=item.get("response") if item.is_answered else None,
+            reason=item.get("reason", "") if item.is_answered else "",
+        )
+
+    def serialize_file(self, item: RoomItem) -> RoomFileSchema:
+        """Serialize an attachment, without its key."""
+        return RoomFileSchema(**self._get_common_fields(item), name=item.get("name"), size=item.get("size"))
+
+    def serialize_handovers(self) -> Iterator[RoomHandoverSchema]:
+        """Yield the latest hand-overs, newest first."""
+        pending = get_pending_handovers(self._room, self._viewer)
+        for entry_id, handover in list(reversed(self._room.handovers.items()))[:MAX_PROPOSALS]:
+            yield RoomHandoverSchema(
+                author=self.get_name(handover.author),
+                recipient=self.get_name(handover.recipient),
+                at_ms=handover.at_ms,
+                goal=handover.terms["goal"],
+                metrics=tuple(map(_serialize_metric, handover.terms["metrics"])),
+                promises=tuple(PromiseSchema(text=text, due_ms=due_ms) for text, due_ms in handover.promises),
+                text=handover.text,
+                acknowledged_ms=handover.acknowledged_ms,
+                needs_my_response=entry_id in pending,
+            )
+
+    def serialize_scenarios(self) -> Iterator[RoomScenarioSchema]:
+        """Yield the scenarios with their results, compared with the agreed goal or else the latest proposal."""
+        goal = self._room.adopted_proposal or next(reversed(get_pending_proposals(self._room)), None)
+        metrics = [] if goal is None else list(map(_serialize_metric, goal.terms["metrics"]))
+        steps_left = what_if_tables.MAX_ROOM_STEPS
+        for item in self._room.iter_items(SCENARIO):
+            table = tuple(item.rows.items())
+            results, steps = what_if_tables.evaluate_table(table, min(steps_left, what_if_tables.MAX_TABLE_STEPS))
+            steps_left -= steps
+            rows = tuple(
+                ScenarioRowSchema(
+                    name=name,
+                    source=source,
+                    low=result.low,
+                    likely=result.likely,
+                    high=result.high,
+                    is_outer_bound=result.is_outer_bound,
+                    error_message="" if result.error is None else translate_message(result.error),
+                )
+                for (name, source), result in zip(table, results, strict=True)
+            )
+            yield RoomScenarioSchema(
+                **self._get_common_fields(item),
+                name=item.get("name"),
+                text=item.get("text"),
+                reason=item.get("reason"),
+                chosen=item.get("chosen", False),
+                rows=rows,
+                comparisons=tuple(_compare_with_goal(metric, rows) for metric in metrics),
+            )
+
+    def serialize_offers(self) -> Iterator[RoomOfferSchema]:
+        """Yield the valid offers. The buyer also sees an order that the seller has not reported yet."""
+        for item in self._room.iter_items(OFFER):
+            if (offer := offers.decode_quote(item)) is None:
+                continue
+            number, status, path = item.get("number", ""), item.get("status") if offers.is_taken(item) else "", ""
+            if self._viewer == self._room.buyer:
+                token, order = offers.find_checkout(self._tx, self._context, self._room.room_id, item)
+                if order is not None:
+                    number, status = order.number, order.status
+                    path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
+            total, currency, fee_minor = offer.compute_total(), offer.currency, offer.shipping_fee_minor
+            yield RoomOfferSchema(
+                **self._get_common_fields(item),
+                seller=get_party_member_id(item.author).hex(),
+                text=item.get("text", ""),
+                lines=tuple(
+                    OfferLineSchema(
+                        title=line["title"],
+                        quantity=str(line["quantity"]),
+                        total=PriceSchema.from_minor(
+                            compute_total(list_quoted_lines([line]), None).total_minor, currency
+                        ),
+                    )
+                    for line in offer.lines
+                ),
+                shipping=None if fee_minor is None else PriceSchema.from_minor(fee_minor, currency),
+                total=PriceSchema.from_minor(total.total_minor, currency),
+                tax=PriceSchema.from_minor(total.tax_minor, currency),
+                expires_ms=offer.until_ms,
+                is_expired=offer.until_ms < self._now_ms or offers.has_lapsed(self._room, item),
+                order_number=number,
+                order_status=status,
+                order_path=path,
+            )
+
+    def serialize_metrics(self) -> Iterator[TrackedMetricSchema]:
+        """Yield the metrics of the agreed goal with their measurements, oldest first."""
+        adopted = self._room.adopted_proposal
+        items = sorted(self._room.iter_items(READING), key=lambda item: item.get("date_ms"))
+        for metric in map(_serialize_metric, [] if adopted is None else adopted.terms["metrics"]):
+            readings = tuple(
+                MetricReadingSchema(
+                    **self._get_common_fields(item),
+                    metric=metric.name,
+                    value=item.get("value"),
+                    date_ms=item.get("date_ms"),
+                    text=item.get("text"),
+                )
+                for item in items
+                if item.get("metric") == metric.name
+            )
+            current = readings[-1].value if readings else None
+            yield TrackedMetricSchema(
+                **structs.asdict(metric), readings=readings, current=current, is_reached=_is_reached(metric, current)
+            )
+
+
+def _is_reached(metric: GoalMetricSchema, value: str | None) -> bool:
+    """Return whether a value meets the target, which is an upper limit if the baseline lies above it."""
+    target = Decimal(metric.target)
+    is_reduction = metric.baseline is not None and Decimal(metric.baseline) > target
+    return value is not None and (Decimal(value) <= target if is_reduction else Decimal(value) >= target)
+
+
+def _compare_with_goal(metric: GoalMetricSchema, rows: Sequence[ScenarioRowSchema]) -> GoalComparisonSchema:
+    row = next((row for row in rows if row.name.casefold() == metric.name.casefold() and row.likely), None)
+    if row is not None and metric.unit == "%":
+        row = _convert_to_percent(row)
+    if row is None:
+        return GoalComparisonSchema(metric=metric.name, target=metric.target, row=None, verdict="unknown")
+    low, likely, high = (_is_reached(metric, value) for value in (row.low, row.likely, row.high))
+    verdict: Literal["certain", "likely", "possible", "missed"] = (
+        "certain" if low and high else "likely" if likely else "possible" if low or high else "missed"
+    )
+    return GoalComparisonSchema(metric=metric.name, target=metric.target, row=row, verdict=verdict)
+
+
+def _convert_to_percent(row: ScenarioRowSchema) -> ScenarioRowSchema | None:
+    """Return a row in percent: "8%" evaluates to 0.08. Return None if a formula may yield a ratio instead."""
+    values = {name: Decimal(getattr(row, name)) for name in ("low", "likely", "high")}
+    if re.fullmatch(r"(?:-?[\d.,]+ ?%[ |]*|0[ |]+)+0?", row.source):
+        return structs.replace(row, **{name: f"{(value * 100).normalize():f}" for name, value in values.items()})
+    is_plain = re.fullmatch(r"[-\d.,| ]+", row.source)
+    return row if is_plain or abs(values["likely"]) > 1 else None
+
+
+def _serialize_metric(metric: Mapping[str, Any]) -> GoalMetricSchema:
+    return GoalMetricSchema(
+        name=metric["name"],
+        unit=metric.get("unit", ""),
+        baseline=metric.get("baseline"),
+        target=metric["target"],
+        due_ms=metric.get("due_ms"),
+        method=metric.get("method", ""),
+    )

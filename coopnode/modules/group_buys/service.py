@@ -1,0 +1,514 @@
+"""Organizer-side group buy logic: collect shares, buy at closing and quote each participant.
+
+Nothing is charged before the goods are bought. The next action is derived from the replicated group buy record and its
+orders, so a node restored from backup resumes without buying twice.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.core import own_records
+from coopnode.modules.group_buys import queries
+from coopnode.modules.group_buys.labels import (
+    CANCELLATION_MESSAGES,
+    CLOSED_MESSAGE,
+    DIVIDED_AGAIN_MESSAGE,
+    FULL_MESSAGE,
+    INVALID_SHARE_MESSAGE,
+    LARGE_SHARE_MESSAGE,
+    NOT_A_MEMBER_MESSAGE,
+    PURCHASE_CANCELED_MESSAGE,
+    SHORTAGE_MESSAGE,
+)
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, ShippingKind
+from coopnode.protocol.orders.group_buys import (
+    FOR_GROUP_BUY,
+    GROUP_BUY,
+    ROUNDING_MINOR,
+    GroupBuy,
+    GroupBuyProduct,
+    GroupBuyStatus,
+    ProductCost,
+    compute_costs,
+    compute_piece_price,
+    divide_product,
+    get_price_limit_minor,
+)
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, get_price, quote_matches_request
+from coopnode.protocol.orders.totals import compute_line_amount, is_deposit
+from coopnode.protocol.orders.trade_accounts import AccountStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury import statements
+from coopnode.sales.amendments import drafts
+from coopnode.sales.guests.limits import load_limits
+from coopnode.sales.orders import buyer_automation, customers
+from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.orders.loading import reduce_thread
+from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT
+from coopnode.sales.payments import methods as payment_methods
+from coopnode.storage.tables.orders import OrderRow
+
+MAX_GROUP_BUY_PIECES = 10**6
+MIN_MEMBER_PERCENT = 50
+"""One member may always take this much of a limited product, since no share can be paid before the round closes."""
+MAX_SHARES_PER_MEMBER = 3
+"""A node joins once, or again after it was restored from a backup."""
+CLOSING_GRACE_MS = 10 * 60 * 1000
+"""Extra wait after the deadline for join requests that were sent in time but have not arrived yet."""
+SUPPLIER_TIMEOUT_MS = 7 * 24 * 3600 * 1000
+"""How long to wait for the supplier's response."""
+SHARE_QUOTE_TTL_MS = 30 * 24 * 3600 * 1000
+RETENTION_MS = 90 * 24 * 3600 * 1000
+"""How long a finished group buy stays visible."""
+
+_PENDING_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
+_CHANGE_EVENTS = (OrderEventKind.CANCEL, OrderEventKind.WITHDRAW, OrderEventKind.AMEND, OrderEventKind.RECEIVE_RETURN)
+_TAX_FIELDS = ("exemption_reason", "tax_bp", "tax_category")
+
+
+@dataclass(frozen=True, slots=True)
+class _Share:
+    """One member's share of a group buy."""
+
+    thread_id: bytes
+    order: OrderState
+    request: DirectMessage
+
+
+def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """As a group buy's organizer, process a participant's order. Return True if it needs no further handling."""
+    key = queries.get_initial_request(order)[GROUP_BUY]
+    group_buy = queries.get_own_group_buy(mailbox.tx, mailbox.context, key)
+    counted = queries.find_counted_request(order, group_buy) if group_buy else None
+    if order.status is OrderStatus.ORDERED:
+        number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
+        _send_event(mailbox, thread_id, order, {"event": OrderEventKind.ACCEPT.value, "number": number})
+        if group_buy is not None:
+            advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote
+    elif order.status is OrderStatus.REQUESTED:
+        latest = queries.list_requests(order)[-1]
+        reason = _get_rejection_message(mailbox, latest, counted, group_buy)
+        if group_buy is None or (reason and (counted is None or group_buy.status is GroupBuyStatus.CANCELED)):
+            _reject_share(mailbox, thread_id, order, reason or CLOSED_MESSAGE)
+        elif group_buy.status is GroupBuyStatus.BOUGHT:  # a change crossed the quote
+            advance_group_buy(mailbox, key, group_buy, must_divide=True)
+        elif not reason and latest != counted:
+            _replace_request(mailbox, key, group_buy, counted, latest)
+    elif group_buy is not None and counted is not None and group_buy.status is GroupBuyStatus.OPEN:
+        _replace_request(mailbox, key, group_buy, counted, None)  # the participant has withdrawn
+    return order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
+
+
+def update_claims(
+    mailbox: MessageBox, key: str, group_buy: GroupBuy, before: Counter[str], after: Counter[str]
+) -> None:
+    """Publish an open group buy in which one member's pieces have changed, and close it if it is full."""
+    products = tuple(
+        replace(product, claimed_pieces=product.claimed_pieces - before[product.sku] + after[product.sku])
+        for product in group_buy.products
+    )
+    queries.publish_group_buy(mailbox, key, group_buy := replace(group_buy, products=products))
+    advance_group_buy(mailbox, key, group_buy)
+
+
+def _replace_request(
+    mailbox: MessageBox, key: str, group_buy: GroupBuy, old: DirectMessage | None, new: DirectMessage | None
+) -> None:
+    shares = [share_id for share_id in group_buy.shares if old is None or share_id != queries.derive_share_id(old)]
+    shares += [] if new is None else [queries.derive_share_id(new)]
+    update_claims(mailbox, key, replace(group_buy, shares=tuple(shares)), *map(queries.get_pieces, (old, new)))
+
+
+def handle_bulk_order(mailbox: MessageBox, order: OrderState) -> None:
+    """Advance the group buy that a supplier order belongs to, if any."""
+    key = queries.get_initial_request(order).get(FOR_GROUP_BUY, "")
+    group_buy = queries.get_own_group_buy(mailbox.tx, mailbox.context, key) if key else None
+    if group_buy is not None and mailbox.context.publisher.is_up_to_date:
+        advance_group_buy(mailbox, key, group_buy)
+
+
+def advance_group_buys(mailbox: MessageBox) -> None:
+    """Advance this member's group buys and delete expired ones."""
+    if not mailbox.context.publisher.is_up_to_date:
+        return
+    cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
+    for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
+        if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
+            queries.publish_group_buy(mailbox, key, None)
+        elif group_buy.status is not GroupBuyStatus.BOUGHT:  # from then on, only messages change anything
+            with mailbox.isolate(ORDER_MESSAGE_KIND, part=f"group buy {key}"):
+                advance_group_buy(mailbox, key, group_buy)
+
+
+def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, *, must_divide: bool = False) -> None:
+    """Take the action that a group buy's status requires."""
+    purchase = _find_bulk_order(mailbox, key)
+    if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
+        close_and_purchase(mailbox, key, group_buy)
+    elif group_buy.status is GroupBuyStatus.BUYING:
+        _track_bulk_order(mailbox, key, group_buy, purchase)
+    elif group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None:
+        order = load_order(mailbox, purchase.thread_id)
+        if order.status is OrderStatus.CANCELED:
+            cancel_group_buy(mailbox, key, group_buy, "rejected")
+        elif order.number and (must_divide or any(event.kind in _CHANGE_EVENTS for event in order.history)):
+            _divide(mailbox, key, group_buy, order)
+            if not compute_costs(group_buy.products, order.total):  # everything was returned
+                cancel_group_buy(mailbox, key, group_buy, "rejected")
+
+
+def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
+    """Close a group buy and order the products that reached their minimum, or cancel it if none did."""
+    tx, context, roster = mailbox.tx, mailbox.context, mailbox.context.require_membership().roster
+    tx.meta.set(_deadline_key(key), None)
+    shares = _load_shares(mailbox, key, group_buy)
+    claimed = sum((queries.get_pieces(share.request) for share in shares), Counter[str]())
+    group_buy = replace(
+        group_buy,
+        status=GroupBuyStatus.BUYING,
+        closes_ms=context.env.now_ms(),
+        products=tuple(
+            replace(row, claimed_pieces=row.organizer_pieces + claimed[row.sku]) for row in group_buy.products
+        ),
+        shares=tuple(queries.derive_share_id(share.request) for share in shares),
+    )
+    items = [(product.sku, product.order_quantity) for product in group_buy.products if product.order_quantity]
+    if not items:
+        cancel_group_buy(mailbox, key, group_buy, "below_minimum")
+    elif not roster.can_sell(group_buy.seller) or not roster.can_sell(context.member_id):
+        cancel_group_buy(mailbox, key, group_buy, "not_selling")
+    else:
+        # Save first, because placing the order triggers handlers that read it.
+        queries.publish_group_buy(mailbox, key, group_buy)
+        if _find_bulk_order(mailbox, key) is None:
+            _request_bulk_order(mailbox, key, group_buy, items)
+
+
+def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason: str) -> None:
+    """Cancel a group buy and its orders. *reason* is a key of CANCELLATION_MESSAGES."""
+    queries.publish_group_buy(
+        mailbox,
+        key,
+        replace(
+            group_buy,
+            status=GroupBuyStatus.CANCELED,
+            closes_ms=min(group_buy.closes_ms, mailbox.context.env.now_ms()),
+            cancel_reason=reason,
+        ),
+    )
+    purchase = _find_bulk_order(mailbox, key)
+    if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
+        order = load_order(mailbox, purchase.thread_id)
+        body = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
+        mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
+    for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
+        if row.status in _PENDING_STATUSES:
+            _reject_share(mailbox, row.thread_id, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason])
+        elif row.status == OrderStatus.ACCEPTED:
+            _send_event(
+                mailbox,
+                row.thread_id,
+                load_order(mailbox, row.thread_id),
+                {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason].id},
+            )
+
+
+def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return this member's location and contact details for an order, taken from their profile."""
+    value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
+    profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
+    contact: dict[str, Any] = {name: profile[name] for name in ("name", "phone") if name in profile}
+    destination: dict[str, Any] = {name: profile[name] for name in ("country", "place") if name in profile}
+    return destination, contact
+
+
+# Bulk order
+
+
+def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, items: list[tuple[str, int]]) -> None:
+    destination, customer = get_own_delivery_details(mailbox)
+    try:
+        buyer_automation.request_quote(
+            mailbox,
+            group_buy.seller,
+            items,
+            {**destination, FOR_GROUP_BUY: key},
+            customer,
+            queries.derive_checkout_id(mailbox.context.member_id, key),
+        )
+    except InvalidInputError:
+        cancel_group_buy(mailbox, key, group_buy, "rejected")
+
+
+def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderRow | None) -> None:
+    """Advance or cancel a group buy according to the status of its bulk order with the supplier.
+
+    *purchase* is None if this node lost that order and has not yet recovered it from peers.
+    """
+    elapsed_ms = mailbox.context.env.now_ms() - group_buy.closes_ms
+    if purchase is None or purchase.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED):
+        if elapsed_ms > SUPPLIER_TIMEOUT_MS:
+            cancel_group_buy(mailbox, key, group_buy, "timed_out")
+    elif purchase.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
+        cancel_group_buy(mailbox, key, group_buy, "rejected")
+    elif purchase.status == OrderStatus.QUOTED:
+        _review_quote(mailbox, key, group_buy, purchase.thread_id)
+    else:
+        _divide(mailbox, key, group_buy, load_order(mailbox, purchase.thread_id))
+
+
+def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id: bytes) -> None:
+    """Place the bulk order, or ask again without the products that are sold out or above their price limit."""
+    order, authorization = load_order(mailbox, thread_id), mailbox.tx.orders.get_price_limit(thread_id)
+    if order.status is not OrderStatus.QUOTED or order.request is None or order.quote is None:
+        return
+    if authorization is None:  # lost in a restore from backup
+        details = customers.prepare_customer(mailbox, get_own_delivery_details(mailbox)[1], is_guest=False)
+        checkout_id = queries.derive_checkout_id(mailbox.context.member_id, key)
+        buyer_automation.save_authorization(
+            mailbox, thread_id, checkout_id, msgspec.to_builtins(details), PriceLimit(-1, "")
+        )
+    method_index = buyer_automation.find_shipping_method(order, "") or 0
+    costs = compute_costs(group_buy.products, compute_quote_total(order.quote, method_index))
+    items = [
+        [product.sku, cost.pieces // product.pieces_per_unit]
+        for product in group_buy.products
+        if (cost := costs.get(product.sku))
+        and product.min_quantity <= cost.pieces / product.pieces_per_unit <= product.order_quantity
+        and cost.goods_minor + cost.shipping_minor <= cost.pieces * product.max_piece_price_minor
+    ]
+    are_terms_kept = order.currency == group_buy.currency and order.quote.get("legal") == order.request.get("legal")
+    if items and are_terms_kept and quote_matches_request(order.quote, {"items": items}):
+        with suppress(InvalidInputError):  # no usable payment or shipping method
+            buyer_automation.place_order(mailbox, thread_id, order, method_index)
+            return
+    elif are_terms_kept and 0 < len(items) < len(order.request["items"]):
+        mailbox.send(
+            events.ORDER_MESSAGE_KIND, {**order.request, "items": items}, thread_id=thread_id, to=[order.seller]
+        )
+        return
+    cancel_group_buy(mailbox, key, group_buy, "terms_changed")
+
+
+def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:
+    """Divide what the supplier delivers: quote the shares that have no quote, and reduce those that are too large.
+
+    Idempotent, so it runs again whenever the bulk order changes.
+    """
+    costs, shares = compute_costs(group_buy.products, purchase.total), _load_shares(mailbox, key, group_buy)
+    products = tuple(
+        replace(row, bought_pieces=min(costs.get(row.sku, ProductCost()).pieces, 10**9)) for row in group_buy.products
+    )
+    if (bought := replace(group_buy, status=GroupBuyStatus.BOUGHT, products=products)) != group_buy:
+        queries.publish_group_buy(mailbox, key, bought)
+    requested = [queries.get_pieces(share.request) for share in shares]
+    divided = {row.sku: _divide_among_shares(row, costs.get(row.sku, ProductCost()), shares) for row in products}
+    for index, share in enumerate(shares, 1):
+        parts = {sku: rows[index] for sku, rows in divided.items() if rows[index].pieces}
+        share = replace(share, order=load_order(mailbox, share.thread_id))
+        if share.order.number:
+            _reduce_share(mailbox, share, parts)
+        elif share.order.status is OrderStatus.REQUESTED and not parts:
+            _reject_share(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE)
+        elif share.order.status is OrderStatus.REQUESTED:
+            body = _build_share_quote(mailbox, group_buy, purchase, parts)
+            pieces = requested[index - 1]
+            if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:
+                body["unavailable"] = [[sku, LIMITED_STOCK if sku in parts else SOLD_OUT] for sku in short]
+            body |= payment_methods.build_quote_fields(mailbox, share.thread_id, share.order, body)
+            _send_event(mailbox, share.thread_id, share.order, body)
+
+
+def _divide_among_shares(product: GroupBuyProduct, cost: ProductCost, shares: list[_Share]) -> list[ProductCost]:
+    """Divide one product, the organizer first. What an accepted share has given up is available to the others."""
+    requested = [product.organizer_pieces, *(queries.get_pieces(share.request)[product.sku] for share in shares)]
+    handed_out, kept = [0] * len(requested), {}
+    for index, share in enumerate(shares, 1):
+        lines = [line for line in share.order.lines if line.quoted["sku"] == product.sku]
+        handed_out[index] = sum(int(line.fulfilled - line.returned) for line in lines)
+        if share.order.number:
+            kept[index] = sum(int(share.order.get_billable_quantity(line)) for line in lines)
+    while True:
+        parts = divide_product(cost, requested, handed_out)
+        if not (capped := [index for index, pieces in kept.items() if parts[index].pieces > pieces]):
+            return parts
+        for index in capped:
+            requested[index], handed_out[index] = 0, kept.pop(index)
+
+
+def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, ProductCost]) -> None:
+    """Amend an accepted share to its new part. Nothing is raised; the organizer bears what exceeds the price limit."""
+    changes = []
+    for number, line in enumerate(share.order.lines):
+        part = parts.get(line.quoted["sku"], ProductCost())
+        change: dict[str, Any] = {
+            "line": number,
+            "quantity": min(line.supplied, max(part.pieces + line.returned, line.fulfilled)),
+        }
+        if part.goods_minor < compute_line_amount(line.quoted, part.pieces) - ROUNDING_MINOR:
+            change["price"] = get_price(line.quoted) | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
+        changes.append(change)
+    draft = preview_amendment(share.order, {"changes": changes})
+    if draft.lines == share.order.lines:
+        return
+    fee_minor = (draft.shipping_method or {})["fee_minor"]
+    kept = {line.quoted["sku"]: line.quantity for line in draft.total.lines}
+    excess_minor = max(0, draft.total.total_minor - get_price_limit_minor(share.request.body, kept))
+    fee_minor = max(0, min(fee_minor - excess_minor, sum(part.shipping_minor for part in parts.values())))
+    draft = drafts.set_shipping_fee(draft, {"fee_minor": fee_minor})
+    if (body := drafts.build_event(share.order, draft, DIVIDED_AGAIN_MESSAGE.id)) is not None:
+        _send_event(mailbox, share.thread_id, share.order, body)
+
+
+def _build_share_quote(
+    mailbox: MessageBox, group_buy: GroupBuy, purchase: OrderState, parts: Mapping[str, ProductCost]
+) -> dict[str, Any]:
+    """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
+    assert purchase.quote is not None, "a purchase always has a quote"
+    quoted = {line.quoted["sku"]: line.quoted for line in purchase.lines if not is_deposit(line.quoted)}
+    lines = [
+        {name: quoted[product.sku][name] for name in _TAX_FIELDS if name in quoted[product.sku]}
+        | {"sku": product.sku, "title": product.title, "quantity": part.pieces}
+        | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
+        for product in group_buy.products
+        if (part := parts.get(product.sku))
+    ]
+    fee_minor = sum(part.shipping_minor for part in parts.values())
+    method = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
+    if group_buy.pickup_location:
+        method["location"] = group_buy.pickup_location
+    roster = mailbox.context.require_membership().roster
+    return {
+        "event": OrderEventKind.QUOTE.value,
+        "currency": purchase.currency,
+        "lines": lines,
+        "shipping_methods": [method],
+        "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
+        "fee_bp": purchase.quote.get("fee_bp", 0),
+        "fee_payer": group_buy.seller,
+        "block": roster.slot,
+        **({"on_statement": True} if statements.is_central_billing_enabled(roster.policy) else {}),
+    }
+
+
+# Shares
+
+
+def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
+    """Return the participants' orders that have not ended, oldest first. Also rejects former members' requests."""
+    roster, shares = mailbox.context.require_membership().roster, []
+    for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
+        if row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
+            continue
+        order = load_order(mailbox, row.thread_id)
+        if (request := queries.find_counted_request(order, group_buy)) is None:
+            continue
+        if order.status is not OrderStatus.REQUESTED or roster.is_member(get_party_member_id(order.buyer)):
+            shares.append(_Share(row.thread_id, order, request))
+        else:
+            _reject_share(mailbox, row.thread_id, order, NOT_A_MEMBER_MESSAGE)
+    return shares
+
+
+def _get_rejection_message(
+    mailbox: MessageBox, request: DirectMessage, counted: DirectMessage | None, group_buy: GroupBuy | None
+) -> Message | None:
+    """Return why a request cannot join the group buy or replace the *counted* one, or None."""
+    if group_buy is None or group_buy.status is not GroupBuyStatus.OPEN or request.sent_at_ms > group_buy.closes_ms:
+        return CANCELLATION_MESSAGES.get(group_buy.cancel_reason if group_buy else "", CLOSED_MESSAGE)
+    before, after, items = queries.get_pieces(counted), queries.get_pieces(request), request.body["items"]
+    limits = {product.sku: product.max_piece_price_minor for product in group_buy.products}
+    if (
+        request.author[-1]
+        or GROUP_BUY not in request.body
+        or [[sku, pieces] for sku, pieces in after.items()] != items
+        or request.body.get("max_prices") != [limits.get(sku) for sku in after]
+        or not (after >= before or group_buy.allows_withdrawal)
+    ):
+        return INVALID_SHARE_MESSAGE
+    if not mailbox.context.require_membership().roster.is_member(request.member_id):
+        return NOT_A_MEMBER_MESSAGE
+    is_full = (counted is None and len(group_buy.shares) >= MAX_GROUP_BUY_SHARES) or any(
+        row.claimed_pieces + after[row.sku] - before[row.sku] > (row.max_pieces or MAX_GROUP_BUY_PIECES)
+        for row in group_buy.products
+    )
+    if is_full:
+        return FULL_MESSAGE
+    return None if after <= before or _is_within_limit(mailbox, request, group_buy) else LARGE_SHARE_MESSAGE
+
+
+def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
+    """Return whether a member's shares together leave room for others, or the member has a trade account."""
+    tx, own_id = mailbox.tx, mailbox.context.member_id
+    account = tx.trade_accounts.get(own_id, request.member_id)
+    if account is not None and account.status == AccountStatus.APPROVED:
+        return True
+    key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]
+    others = [
+        counted
+        for row in tx.orders.list_group_buy_shares(queries.derive_checkout_id(own_id, key))
+        if row.member_id == request.member_id and row.thread_id != request.thread_id and row.status in _PENDING_STATUSES
+        if (counted := queries.find_counted_request(load_order(mailbox, row.thread_id), group_buy))
+    ]
+    pieces = sum(map(queries.get_pieces, others), queries.get_pieces(request))
+    percent = max(MIN_MEMBER_PERCENT, load_limits(tx).stock_percent)
+    return len(others) < MAX_SHARES_PER_MEMBER and all(
+        pieces[row.sku] <= max(1, (row.max_pieces or MAX_GROUP_BUY_PIECES) * percent // 100)
+        for row in group_buy.products
+    )
+
+
+def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:
+    """Return whether a group buy is full, or past its deadline and grace period."""
+    meta, now_ms = mailbox.tx.meta, mailbox.context.env.now_ms()
+    if all(0 < product.max_pieces <= product.claimed_pieces for product in group_buy.products):
+        return True
+    if now_ms < group_buy.closes_ms:
+        return False
+    if not meta.get_int(_deadline_key(key)):
+        meta.set_int(_deadline_key(key), now_ms)
+    return now_ms - meta.get_int(_deadline_key(key)) >= CLOSING_GRACE_MS
+
+
+def _deadline_key(key: str) -> str:
+    """Return the `meta` table key that stores when this node first saw a group buy's deadline pass."""
+    return f"group_buy_deadline/{key}"
+
+
+def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
+    """Return the order placed with the supplier, if any."""
+    rows = mailbox.tx.orders.list_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+    return next((row for row in rows if row.side == OrderSide.BUYER), None)
+
+
+def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
+    """Return the state of an indexed order."""
+    order = reduce_thread(mailbox.load_thread(thread_id))
+    assert order is not None, "only complete orders are indexed"
+    return order
+
+
+def _reject_share(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: Message) -> None:
+    _send_event(mailbox, thread_id, order, {"event": OrderEventKind.REJECT.value, "reason": reason.id})
+
+
+def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
+    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])

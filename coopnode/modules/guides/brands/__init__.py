@@ -1,0 +1,1 @@
+"""The co-op's shared brands."""

@@ -1,0 +1,265 @@
+"""Brands that the co-op owns and licenses to its members, maintained by members elected as brand stewards.
+
+Sellers enter a brand name in their listings as usual. Whether they hold a license for it is checked each time a listing
+is displayed, so revoking a license needs no change to any listing.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.catalog import member_names, publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.common.text import slugify
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, parse_date_ms, query
+from coopnode.governance import office_records, offices
+from coopnode.governance.guide_markup import get_image_name
+from coopnode.modules.guides.rpc_schemas import (
+    BrandLicense,
+    BrandList,
+    BrandView,
+    GrantBrandLicense,
+    ListBrands,
+    RemoveBrand,
+    RevokeBrandLicense,
+    SavedBrand,
+    SetBrand,
+)
+from coopnode.protocol.catalog import office_records as catalog_office_records
+from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
+from coopnode.protocol.durations import DAY_MS
+from coopnode.storage import Transaction
+
+MAX_BRAND_KEY_BYTES = 40
+"""Leaves room for a member ID and a timestamp in a record key."""
+_URL_SCHEMES = ("https://", "http://")
+
+
+@dataclass(frozen=True, slots=True)
+class CoopBrand:
+    """The current state of a co-op brand."""
+
+    key: str
+    fields: Mapping[str, Any]
+    licenses: Mapping[str, Mapping[str, Any]]
+    """Licenses by hex member ID, excluding revoked ones."""
+
+    @property
+    def name(self) -> str:
+        """The brand name, as used in listings."""
+        return str(self.fields["name"])
+
+    @property
+    def logo_url(self) -> str:
+        """The URL of the logo, or "" if there is none."""
+        url = str(self.fields.get("logo_url", ""))
+        return url if url.startswith(_URL_SCHEMES) else ""
+
+    @property
+    def logo_version(self) -> str:
+        """A cache-busting value for the brand's logo, which changes whenever the logo's URL does."""
+        return get_image_name(self.logo_url) if self.logo_url else ""
+
+
+@dataclass(frozen=True, slots=True)
+class ListingBrand:
+    """The co-op brand that a listing names."""
+
+    brand: CoopBrand
+    is_licensed: bool
+
+
+def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
+    """Return the co-op's brands by key."""
+    brand_fields: dict[str, Mapping[str, Any]] = {}
+    licenses: defaultdict[str, dict[str, Mapping[str, Any]]] = defaultdict(dict)
+    for subject, versions in office_records.load_office_records(tx, context, STEWARD, (BRAND, BRAND_LICENSE)).items():
+        key, _, member = subject.partition("/")
+        if versions[0].fields.get("withdrawn"):
+            continue
+        if versions[0].collection == BRAND_LICENSE:
+            licenses[key][member] = versions[0].fields
+        elif not member:
+            brand_fields[key] = versions[0].fields
+    return {key: CoopBrand(key, fields, licenses.get(key, {})) for key, fields in brand_fields.items()}
+
+
+def get_listing_brand(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: Json
+) -> ListingBrand | None:
+    """Return the co-op brand named by a listing, or None."""
+    brand_name = str(listing.get("brand", "")).strip().casefold()
+    all_brands: dict[str, CoopBrand] = catalog.get_or_compute("brands", lambda: load_brands(tx, context))
+    coop_brand = next(
+        (coop_brand for coop_brand in all_brands.values() if coop_brand.name.casefold() == brand_name), None
+    )
+    if coop_brand is None:
+        return None
+    grant = coop_brand.licenses.get(listing["member"])
+    is_licensed = catalog_office_records.can_use_brand(grant, listing["sku"], listing, context.env.now_ms())
+    return ListingBrand(coop_brand, is_licensed)
+
+
+def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[BrandView]:
+    """Return all brands with the licenses of current members."""
+    now_ms = context.env.now_ms()
+    return [
+        BrandView(
+            key=coop_brand.key,
+            name=coop_brand.name,
+            logo_url=coop_brand.logo_url,
+            logo_version=coop_brand.logo_version,
+            description=coop_brand.fields.get("text", ""),
+            guide=coop_brand.fields.get("guide", ""),
+            licenses=[
+                BrandLicense(
+                    member=member,
+                    member_name=catalog.get_member_name(bytes.fromhex(member)),
+                    category=fields.get("category", []),
+                    tag=fields.get("tag", ""),
+                    skus=fields.get("skus", []),
+                    until_ms=fields.get("until_ms"),
+                    is_expired=now_ms > fields.get("until_ms", now_ms),
+                )
+                for member, fields in coop_brand.licenses.items()
+                if _is_member(context, member)
+            ],
+        )
+        for coop_brand in load_brands(tx, context).values()
+    ]
+
+
+# RPC operations
+
+
+def list_brands(tx: Transaction, context: NodeContext, request: ListBrands) -> BrandList:
+    """List the co-op's brands and their licenses."""
+    return BrandList(build_brand_views(tx, context, CatalogReader(tx, context)))
+
+
+def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> tuple[SavedBrand, PostCommit]:
+    """Create or update a brand."""
+    _require_steward(tx, context)
+    key = slugify(request.name)
+    if not key or len(key.encode()) > MAX_BRAND_KEY_BYTES:
+        raise InvalidInputError("The brand name must be short and contain letters or digits.")
+    if request.logo_url and not request.logo_url.startswith(_URL_SCHEMES):
+        raise InvalidInputError("The logo URL must start with https://.")
+    existing = load_brands(tx, context).get(key)
+    if existing is None:
+        context.check_name(tx, request.name)
+    fields = {} if existing is None else dict(existing.fields)
+    updates = {
+        "name": " ".join(request.name.split()),
+        "text": request.description,
+        "guide": request.guide,
+        "logo_url": request.logo_url,
+    }
+    fields |= {field: value.strip() for field, value in updates.items() if value is not None}
+    fields = {field: value for field, value in fields.items() if value != ""}
+    return SavedBrand(publication_status.get_publication_status(tx, context), key), _publish_record(
+        tx, context, BRAND, key, fields
+    )
+
+
+def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) -> tuple[PublishResult, PostCommit]:
+    """Remove a brand. Its logo disappears from all listings."""
+    _require_steward(tx, context)
+    coop_brand = _get_brand(tx, context, request.brand)
+    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
+        tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "withdrawn": True}
+    )
+
+
+def grant_brand_license(
+    tx: Transaction, context: NodeContext, request: GrantBrandLicense
+) -> tuple[PublishResult, PostCommit]:
+    """License a brand to a member for all or some products, replacing any earlier license."""
+    _require_steward(tx, context)
+    coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
+    fields: dict[str, Any] = {
+        "category": [part.strip() for part in request.category.split(">") if part.strip()],
+        "tag": request.tag.strip(),
+        "skus": [sku.strip() for sku in request.skus if sku.strip()],
+        "until_ms": parse_date_ms(request.until) + DAY_MS - 1 if request.until else "",
+    }
+    fields = {field: value for field, value in fields.items() if value not in ("", [])}
+    if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
+        raise InvalidInputError("The end date is in the past. Choose a later date.")
+    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
+        tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields
+    )
+
+
+def revoke_brand_license(
+    tx: Transaction, context: NodeContext, request: RevokeBrandLicense
+) -> tuple[PublishResult, PostCommit]:
+    """Revoke a member's brand license."""
+    _require_steward(tx, context)
+    coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
+    if member_id.hex() not in coop_brand.licenses:
+        raise NotFoundError("This member has no license for this brand.")
+    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
+        tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True}
+    )
+
+
+# Helpers
+
+
+def is_steward(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether this member may manage the co-op's brands now."""
+    terms = offices.get_terms(tx, context.require_membership(), STEWARD)
+    return offices.is_office_holder(terms, context.member_id, context.env.now_ms())
+
+
+def _require_steward(tx: Transaction, context: NodeContext) -> None:
+    if not is_steward(tx, context):
+        raise NodeError(
+            "Only a steward can manage the co-op's brands. To elect one: `coopnode vote propose --elect steward`."
+        )
+
+
+def _get_brand(tx: Transaction, context: NodeContext, text: str) -> CoopBrand:
+    coop_brand = load_brands(tx, context).get(slugify(text))
+    if coop_brand is None:
+        raise NotFoundError("This brand does not exist. Run `coopnode brand list` to see all brands.")
+    return coop_brand
+
+
+def _resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    catalog, state = CatalogReader(tx, context), context.require_membership().roster
+    return member_names.resolve_member(
+        text, [(member_id, catalog.get_member_name(member_id)) for member_id in state.current], "coopnode coop roster"
+    )
+
+
+def _publish_record(
+    tx: Transaction, context: NodeContext, collection: str, subject: str, fields: dict[str, Any]
+) -> PostCommit:
+    versions = office_records.load_office_records(tx, context, STEWARD, (BRAND, BRAND_LICENSE)).get(subject, ())
+    return office_records.publish_office_records(
+        tx, context, [(collection, subject, fields)], versions[0].at_ms if versions else 0
+    )
+
+
+def _is_member(context: NodeContext, member: str) -> bool:
+    """Return whether a hex member ID belongs to a current member."""
+    return any(member_id.hex() == member for member_id in context.require_membership().roster.current)
+
+
+OPERATIONS = (
+    query(ListBrands, list_brands),
+    mutation(SetBrand, set_brand),
+    mutation(RemoveBrand, remove_brand),
+    mutation(GrantBrandLicense, grant_brand_license),
+    mutation(RevokeBrandLicense, revoke_brand_license),
+)

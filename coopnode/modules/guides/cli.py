@@ -1,0 +1,130 @@
+"""The `coopnode guide` commands: read and edit the co-op's guides."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.option_types import LANGUAGE
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
+
+
+@click.group()
+@with_examples("coopnode guide list", "coopnode guide set opening-a-shop.md")
+def guide() -> None:
+    """Read co-op guides, or write them as an elected editor."""
+
+
+@guide.command("list")
+@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
+@json_option
+@with_examples("coopnode guide list --language de")
+@pass_state
+def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
+    """List the guides."""
+    result = state.execute(ListGuides(language))
+    if as_json:
+        output.print_json(result)
+    elif result.guides:
+        rows = [
+            (
+                entry.name,
+                entry.title,
+                entry.language,
+                entry.version,
+                output.format_time(entry.updated_at_ms),
+                entry.author_name,
+                "members" if entry.members_only else "everyone",
+            )
+            for entry in result.guides
+        ]
+        output.print_table(("name", "title", "language", ">version", "updated", "author", "visible to"), rows)
+    else:
+        output.print_line(
+            "The co-op has no guides yet. Editors write them; elect one with `coopnode vote propose --elect editor`."
+        )
+
+
+@guide.command("show")
+@click.argument("name")
+@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
+@click.option("--version", type=click.IntRange(1), help="Number of an earlier version.")
+@json_option
+@with_examples("coopnode guide show opening-a-shop", "coopnode guide show opening-a-shop --version 1")
+@pass_state
+def show_guide(state: CliContext, name: str, language: str, version: int | None, *, as_json: bool) -> None:
+    """Show the guide NAME and its version history."""
+    result = state.execute(GetGuide(name=name, language=language, version=version or 0))
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"# {result.title}")
+    output.print_line()
+    output.print_line(result.text, multiline=True)
+    output.print_line()
+    columns = (">version", "updated", "author", "changes")
+    output.print_table(
+        columns,
+        [
+            (entry.version, output.format_time(entry.updated_at_ms), entry.author_name, entry.note)
+            for entry in result.versions
+        ],
+    )
+
+
+@guide.command("set")
+@click.argument("file", type=click.Path(path_type=Path, allow_dash=True))
+@click.option("--title", default="", help="Title. Default: the first line, if it starts with #.")
+@click.option("--name", default="", help="URL slug. Default: the file name.")
+@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Language of the text.")
+@click.option("--note", default="", help="Summary of the changes in this version.")
+@click.option("--members-only", is_flag=True, help="Hide the guide from guests.")
+@json_option
+@with_examples("coopnode guide set opening-a-shop.md --note 'new prices for boxes'")
+@pass_state
+def set_guide(
+    state: CliContext,
+    /,
+    file: Path,
+    *,
+    title: str,
+    name: str,
+    language: str,
+    note: str,
+    members_only: bool,
+    as_json: bool,
+) -> None:
+    """Publish FILE (- for stdin) as a new or updated guide."""
+    is_stdin = str(file) == "-"
+    data = sys.stdin.buffer.read() if is_stdin else file.read_bytes()
+    try:
+        text = data.decode("utf-8-sig").strip()
+    except UnicodeDecodeError:
+        raise InvalidInputError("This file is not valid UTF-8 text. Save it as UTF-8 and try again.") from None
+    first, _, rest = text.partition("\n")
+    if not title and first.startswith("# "):
+        title, text = first[2:].strip(), rest.strip()
+    if not title:
+        raise InvalidInputError("The guide needs a title. Use --title, or a first line such as '# Opening a shop'.")
+    slug = name or ("" if is_stdin else file.stem)
+    result = state.execute_and_broadcast(
+        SetGuide(title=title, text=text, name=slug, language=language, note=note, members_only=members_only)
+    )
+    output.print_published(result, f"Published at /guides/{result.name}.", as_json=as_json)
+
+
+@guide.command("remove")
+@click.argument("name")
+@click.option("--language", default="", type=LANGUAGE, help="Remove only this translation.")
+@json_option
+@with_examples("coopnode guide remove opening-a-shop")
+@pass_state
+def remove_guide(state: CliContext, name: str, language: str, *, as_json: bool) -> None:
+    """Remove the guide NAME."""
+    result = state.execute_and_broadcast(RemoveGuide(name=name, language=language))
+    output.print_published(result, f"Removed '{name}'.", as_json=as_json)

@@ -1,0 +1,105 @@
+"""Admin page on which a member hosts sellers who have no server."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.schemas import Json
+from coopnode.modules.hosting.management import TenantManager, summarize_tenant
+from coopnode.modules.hosting.middleware import SUPERVISOR_KEY
+from coopnode.modules.hosting.supervisor import TenantSupervisor
+from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS
+from coopnode.node.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
+from coopnode.web.admin import joining
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.middleware.redirects import see_other
+
+PATH = "/admin/hosting"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the hosting routes. A host can act as any of its tenants, so all of them are for the owner only."""
+    node = admin.node
+
+    def get_supervisor(request: web.Request) -> TenantSupervisor:
+        return request.app.get(SUPERVISOR_KEY) or TenantSupervisor(node.context.data_dir, node.context.env)
+
+    async def show_tenants(request: web.Request) -> web.StreamResponse:
+        """List the hosted sellers with their state and resource use."""
+        return await render(request, {}, FormErrors())
+
+    async def render(request: web.Request, form: Form, errors: FormErrors, **shown_once: object) -> web.StreamResponse:
+        registry, config = get_supervisor(request).tenants, node.context.config
+        tenants = await asyncio.to_thread(registry.list_all)
+        summaries = await asyncio.gather(*(asyncio.to_thread(summarize_tenant, tenant) for tenant in tenants))
+        page: Json = {
+            "tenants": summaries,
+            "urls": {tenant.name: tenant.get_public_url("", config.tenant_url_pattern) for tenant in tenants},
+            "is_member": node.context.is_member,
+            "is_hosted": bool(config.hosting_url),
+            "has_public_url": bool(config.public_url),
+            "form": {"max_listings": str(DEFAULT_MAX_LISTINGS), "max_disk_mb": str(DEFAULT_MAX_DISK_MB), **form},
+            "errors": errors,
+            "added": None,
+            "login": None,
+            **shown_once,
+        }
+        return await admin.render_page(request, "admin/tenants.html", lambda *_: page, status=400 if errors else 200)
+
+    async def add_tenant(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create a hosted seller, and show their recovery key and login link this once."""
+        manager, errors = TenantManager(node, get_supervisor(request)), FormErrors()
+        with errors.catch():
+            tenant = AddTenant(
+                form.get("name", "").strip().lower(),
+                joining.parse_name(form, "shop_name"),
+                is_associate=bool(form.get("is_associate")),
+                max_listings=_parse_limit(form, "max_listings"),
+                max_disk_mb=_parse_limit(form, "max_disk_mb"),
+            )
+            with errors.catch("name"):
+                added = await manager.add(tenant)
+        if errors:
+            return await render(request, form, errors)
+        try:
+            login = await manager.create_login(CreateTenantLogin(added.seller, is_invitation=True))
+        except NodeError:  # the recovery key must be shown even so; a new link is one click away
+            login = None
+        return await render(request, {}, errors, added=added, login=login)
+
+    async def manage_tenant(request: web.Request, form: Form) -> web.StreamResponse:
+        """Start, stop or remove a hosted seller, change their limits or domains, or create a login link."""
+        manager, name, errors = TenantManager(node, get_supervisor(request)), form.get("name", ""), FormErrors()
+        with errors.catch():
+            match request.match_info["action"]:
+                case "start":
+                    limits = _parse_limit(form, "listings"), _parse_limit(form, "disk_mb")
+                    domains = tuple(form["domains"].replace(",", " ").split()) if "domains" in form else None
+                    await manager.start(StartTenant(name, None, *limits, domains))
+                case "stop":
+                    await manager.stop(StopTenant(name))
+                case "remove":
+                    await manager.remove_moved(name)
+                case _:
+                    login = await manager.create_login(CreateTenantLogin(name, is_invitation=True))
+                    return await render(request, {}, errors, login=login)
+        return await render(request, {}, errors) if errors else see_other(PATH)
+
+    yield admin.page_route(PATH, show_tenants, Permission.SECURITY_WRITE)
+    yield admin.form_route(PATH, add_tenant, Permission.SECURITY_WRITE, fresh=True)
+    action_path = PATH + "/{action:start|stop|remove|login}"
+    yield admin.form_route(action_path, manage_tenant, Permission.SECURITY_WRITE, fresh=True)
+
+
+def _parse_limit(form: Form, field: str) -> int | None:
+    text = form.get(field, "").strip()
+    if text and not (text.isascii() and text.isdigit() and len(text) < 12 and 0 < int(text) <= MAX_TENANT_LIMIT):
+        error = InvalidInputError("Enter a whole number from 1 to {limit}.", limit=MAX_TENANT_LIMIT)
+        raise error.for_field(field)
+    return int(text) if text else None

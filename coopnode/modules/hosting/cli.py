@@ -1,0 +1,355 @@
+"""The `coopnode host` commands: manage tenants, sellers whose nodes run on this machine."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from msgspec import structs
+
+from coopnode.cli import output
+from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key
+from coopnode.cli.commands.run import wait_until_unlocked
+from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
+
+if TYPE_CHECKING:
+    from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
+
+STARTUP_TIMEOUT_S = 60.0
+DEFAULT_MAX_LISTINGS, DEFAULT_MAX_DISK_MB = 10_000, 1_000
+"""Duplicated from the hosting package, which is too slow to import for `--help`."""
+_FILE_TYPE = click.Path(path_type=Path, dir_okay=False)
+listings_option = click.option(
+    "--max-listings", type=click.IntRange(min=1), help=f"Maximum number of listings. Default: {DEFAULT_MAX_LISTINGS}."
+)
+disk_option = click.option(
+    "--max-disk-mb", type=click.IntRange(min=1), help=f"Maximum disk space in MB. Default: {DEFAULT_MAX_DISK_MB}."
+)
+
+
+@click.group()
+@with_examples("coopnode host add mill --name 'Mill Street Bakery'", "coopnode host list")
+def host() -> None:
+    """Host sellers who do not run their own node.
+
+    Each hosted seller has their own keys, vote, dashboard and catalog, and can move elsewhere with all of them.
+    """
+
+
+@host.command("add")
+@click.argument("seller")
+@click.option("--name", help="Public business name. Default: SELLER.")
+@click.option("--associate", is_flag=True, help="Join as a non-voting associate.")
+@listings_option
+@disk_option
+@click.option(
+    "--passphrase",
+    "encrypt",
+    is_flag=True,
+    help="Encrypt the seller's keys. The passphrase is then required to start the node.",
+)
+@json_option
+@with_examples("coopnode host add mill --name 'Mill Street Bakery'", "coopnode host add anna --associate")
+@pass_state
+def add_tenant(
+    state: CliContext,
+    seller: str,
+    name: str | None,
+    max_listings: int | None,
+    max_disk_mb: int | None,
+    *,
+    associate: bool,
+    encrypt: bool,
+    as_json: bool,
+) -> None:
+    """Create a node for SELLER and join it to the co-op.
+
+    Prints a login link to the seller's dashboard at /at/SELLER.
+    """
+    client, key_passphrase = _require_running_node(state), get_new_passphrase() if encrypt else None
+    added = client.execute(AddTenant(seller, name or "", associate, key_passphrase, max_listings, max_disk_mb))
+    if not as_json:
+        output.print_line(f"Created a node for '{name or seller}'. Member: {added.member}")
+        if added.admission == "vote":
+            output.print_line("The members will vote on admission. See `coopnode coop applications`.")
+        print_recovery_key(added.recovery_key)
+    response = structs.asdict(added) | _create_login_link(state, seller)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line("Give the key to the seller and do not keep a copy. Also send them this one-time login link:")
+    output.print_line()
+    output.print_line(f"    {response['url']}")
+
+
+@host.command("list")
+@json_option
+@with_examples("coopnode host list")
+@pass_state
+def list_tenants(state: CliContext, *, as_json: bool) -> None:
+    """List hosted sellers with status and resource usage."""
+    from coopnode.modules.hosting.management import summarize_tenant
+
+    summaries = [summarize_tenant(tenant) for tenant in _load_tenants(state).list_all()]
+    if as_json:
+        output.print_json({"sellers": summaries})
+        return
+    rows = [
+        (
+            *(tenant.seller, tenant.status, tenant.records, tenant.max_listings),
+            *(output.format_size(tenant.disk_bytes), f"{tenant.max_disk_mb} MB"),
+            "" if tenant.memory_bytes is None else output.format_size(tenant.memory_bytes),
+        )
+        for tenant in summaries
+    ]
+    if rows:
+        output.print_table(("seller", "status", ">records", ">max listings", ">disk", ">max disk", ">memory"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'seller')} hosted here.")
+
+
+@host.command("login")
+@click.argument("seller")
+@click.option("--user", "username", default="", help="Log in as this user instead of the shop's owner.")
+@json_option
+@with_examples("coopnode host login mill")
+@pass_state
+def print_tenant_login(state: CliContext, seller: str, username: str, *, as_json: bool) -> None:
+    """Print a seller's one-time login link, valid ten minutes."""
+    response = _create_login_link(state, seller, username)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(response["url"])
+        output.print_note(f"For '{seller}' only. Valid for {response['expires_in_minutes']} minutes.")
+
+
+@host.command("start")
+@click.argument("seller")
+@listings_option
+@disk_option
+@click.option("--domains", help="The domains that the seller's storefronts may use, separated by commas.")
+@json_option
+@with_examples("coopnode host start mill", "coopnode host start mill --max-listings 50000")
+@pass_state
+def start_tenant(
+    state: CliContext,
+    seller: str,
+    max_listings: int | None,
+    max_disk_mb: int | None,
+    domains: str | None,
+    *,
+    as_json: bool,
+) -> None:
+    """Start a seller's node, optionally with new limits.
+
+    Prompts for the passphrase if the keys are encrypted.
+    """
+    tenant, client = _load_tenants(state).get_unless_moved(seller), _require_running_node(state)
+    allowed = None if domains is None else tuple(domains.replace(",", " ").split())
+    client.execute(StartTenant(seller, get_key_passphrase(tenant.data_dir), max_listings, max_disk_mb, allowed))
+    _wait_for_tenant(tenant)
+    _print_result(f"The node of '{seller}' is running.", {"seller": seller, "status": "active"}, as_json=as_json)
+
+
+@host.command("stop")
+@click.argument("seller")
+@json_option
+@with_examples("coopnode host stop mill")
+@pass_state
+def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
+    """Stop a seller's node. Their listings remain visible."""
+    from coopnode.modules.hosting.tenants import TenantStatus
+
+    tenants = _load_tenants(state)
+    if tenants.get(seller).status is TenantStatus.MOVED:
+        raise InvalidInputError("'{seller}' has moved and no longer runs here.", seller=seller)
+    after = tenants.set_status(seller, TenantStatus.STOPPED)
+    _stop_tenant(state, after)
+    _print_result(
+        f"The node of '{seller}' has stopped. Its listings remain visible on other nodes.",
+        {"seller": seller, "status": after.status.value},
+        as_json=as_json,
+    )
+
+
+@host.command("export")
+@click.argument("seller")
+@click.argument("file", type=_FILE_TYPE)
+@json_option
+@with_examples("coopnode host export mill mill.coopnode")
+@pass_state
+def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) -> None:
+    """Export a seller's node to FILE and retire it here.
+
+    The seller imports it with `coopnode init --from FILE`, or another host with `coopnode host import`.
+    """
+    from coopnode.common.environment import Environment
+    from coopnode.modules.hosting.tenants import TenantStatus
+    from coopnode.node.archives import archive
+
+    tenants = _load_tenants(state)
+    before = tenants.get(seller)
+    archive.check_not_exists(file)
+    # Mark it as moved first, so that an interruption can never leave two running copies.
+    tenants.set_status(seller, TenantStatus.MOVED)
+    try:
+        _stop_tenant(state, before)
+        code = archive.export_node(before.data_dir, file, Environment())
+    except BaseException:
+        tenants.save(replace(before, status=TenantStatus.STOPPED))
+        output.print_note(f"'{seller}' was not exported. Run `coopnode host start {seller}` to start the node again.")
+        raise
+    if as_json:
+        output.print_json({"seller": seller, "file": str(file), "code": code, "bytes": file.stat().st_size})
+        return
+    output.print_line(
+        f"Exported '{seller}' to {file} ({output.format_size(file.stat().st_size)}). The node no longer runs here."
+    )
+    output.print_line()
+    output.print_line(
+        "This code decrypts the file and is shown only once. Send it to the seller separately from the file:"
+    )
+    output.print_line()
+    output.print_line(f"    {code}")
+    output.print_line()
+    output.print_line(f"Once the node runs elsewhere, delete the remaining data with `coopnode host remove {seller}`.")
+
+
+@host.command("import")
+@click.argument("file", type=_FILE_TYPE)
+@click.argument("seller")
+@click.option("--code", help="Code that decrypts the file. Prompted for if omitted.")
+@listings_option
+@disk_option
+@json_option
+@with_examples("coopnode host import mill.coopnode mill")
+@pass_state
+def import_tenant(
+    state: CliContext,
+    file: Path,
+    seller: str,
+    code: str | None,
+    max_listings: int | None,
+    max_disk_mb: int | None,
+    *,
+    as_json: bool,
+) -> None:
+    """Import a seller from another host under the name SELLER."""
+    from coopnode.core import keystore
+    from coopnode.modules.hosting.tenants import HostedTenant
+    from coopnode.node.archives import archive
+
+    tenants, client = _load_tenants(state), _require_running_node(state)
+    tenants.check_name_available(seller)
+    data_dir = tenants.get_data_dir(seller)
+    archive.import_node(file, prompt_archive_code(code), data_dir, max_disk_mb or DEFAULT_MAX_DISK_MB)
+    try:
+        key_passphrase = get_key_passphrase(data_dir)
+        member = keystore.load_keys(data_dir.keys, key_passphrase).identity.member_id.hex()
+        tenants.save(
+            HostedTenant(
+                seller,
+                data_dir,
+                member,
+                max_listings=max_listings or DEFAULT_MAX_LISTINGS,
+                max_disk_mb=max_disk_mb or DEFAULT_MAX_DISK_MB,
+            )
+        )
+    except BaseException:
+        tenants.delete(seller)  # safe to discard: the archive still has everything
+        raise
+    client.execute(StartTenant(seller, key_passphrase))
+    response = {"seller": seller, "member": member, **_create_login_link(state, seller)}
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"Imported '{seller}' with the same member ID: {member}")
+        output.print_line(f"One-time login link: {response['url']}")
+
+
+@host.command("remove")
+@click.argument("seller")
+@click.option("--force", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
+@json_option
+@with_examples("coopnode host remove mill")
+@pass_state
+def remove_tenant(state: CliContext, seller: str, *, force: bool, as_json: bool) -> None:
+    """Delete the remaining data of a seller who has moved."""
+    from coopnode.modules.hosting.tenants import TenantStatus
+
+    tenants = _load_tenants(state)
+    tenant = tenants.get(seller)
+    if tenant.status is not TenantStatus.MOVED and not force:
+        raise InvalidInputError(
+            "'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host export "
+            "{seller} FILE`, or use --force to delete them anyway.",
+            seller=seller,
+        )
+    if tenant.status is not TenantStatus.MOVED:
+        tenants.set_status(seller, TenantStatus.STOPPED)
+        _stop_tenant(state, tenant)
+    tenants.delete(seller)
+    _print_result(f"Removed '{seller}'.", {"seller": seller, "removed": True}, as_json=as_json)
+
+
+# Helpers
+
+
+def prompt_archive_code(code: str | None) -> str:
+    """Return the code that decrypts an exported node's archive, prompting for it if necessary."""
+    return code or str(click.prompt("Archive code", err=True))
+
+
+def _load_tenants(state: CliContext) -> TenantRegistry:
+    from coopnode.modules.hosting.tenants import TenantRegistry
+
+    state.data_dir.check_exists()
+    return TenantRegistry(state.data_dir)
+
+
+def _require_running_node(state: CliContext) -> SocketRpcClient:
+    client = SocketRpcClient.find(state.data_dir)
+    if client is None:
+        raise NodeError("No node is running in {path}. Start it with `coopnode run`.", path=state.data_dir.path)
+    return client
+
+
+def _stop_tenant(state: CliContext, tenant: HostedTenant) -> None:
+    """Stop a tenant's node and wait until its data directory is unlocked."""
+    client = SocketRpcClient.find(state.data_dir)
+    if client is not None:
+        client.execute(StopTenant(tenant.name))
+    if tenant.data_dir.path.exists():
+        wait_until_unlocked(tenant.data_dir)
+
+
+def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
+    """Wait until the node of a tenant (a seller hosted on this machine) responds, and return its RPC client."""
+    deadline = time.monotonic() + STARTUP_TIMEOUT_S
+    while time.monotonic() < deadline:
+        client = SocketRpcClient.find(tenant.data_dir)
+        if client is not None:
+            return client
+        time.sleep(0.05)
+    raise NodeError(
+        "The node of '{name}' is not responding. Check {path}.log.", name=tenant.name, path=tenant.data_dir.path
+    )
+
+
+def _create_login_link(state: CliContext, seller: str, username: str = "") -> dict[str, Any]:
+    _load_tenants(state).get_unless_moved(seller)
+    link = _require_running_node(state).execute(CreateTenantLogin(seller, username))
+    return {"url": link.urls[0], "expires_in_minutes": link.expires_in_minutes}
+
+
+def _print_result(text: str, response: dict[str, Any], *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(text)

@@ -1,0 +1,177 @@
+"""Adding and managing tenants on a running host. The admin pages and `coopnode host` share these operations."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.lazy_imports import lazy_imports
+from coopnode.core import keystore
+from coopnode.core.context import open_context
+from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
+from coopnode.modules.hosting.supervisor import TenantSupervisor
+from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
+from coopnode.modules.storefronts import addresses
+from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.rpc_schemas import (
+    Acknowledgment,
+    AddedTenant,
+    AddTenant,
+    CreateLoginLink,
+    CreateTenantLogin,
+    GetStatus,
+    LoginLink,
+    StartTenant,
+    StopTenant,
+    TenantSummary,
+)
+from coopnode.node.runtime import NodeRuntime
+
+with lazy_imports():
+    from coopnode.governance.members import founding
+    from coopnode.node.setup import new_node
+
+STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
+
+
+class TenantManager:
+    """Runs the hosting operations one at a time. Each raises NodeError if it is not possible."""
+
+    def __init__(self, node: NodeRuntime, supervisor: TenantSupervisor) -> None:
+        self._node = node
+        self._supervisor = supervisor
+        self._tenants = supervisor.tenants
+
+    async def add(self, request: AddTenant) -> AddedTenant:
+        """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
+        node, name = self._node, request.name
+        if node.context.config.hosting_url:
+            raise InvalidInputError("A hosted shop cannot host other shops.")
+        async with self._supervisor.lock:
+            self._tenants.check_name_available(name)
+            data_dir, settings = self._tenants.get_data_dir(name), {"currency": node.context.config.currency}
+            created = await asyncio.to_thread(
+                new_node.create_node, data_dir, request.passphrase, name=request.shop_name or name, **settings
+            )
+            tenant = _set_limits(HostedTenant(name, data_dir, created.member), request)
+            try:
+                # The invitation's URLs stay valid if the seller changes hosts.
+                urls = dict.fromkeys([*node.reachability.advertised_urls, node.local_url])
+                invitation = await node.execute(CreateInvitation(days=1, endpoints=list(urls)))
+                join = JoinCoop(invitation.invitation, associate=request.is_associate)
+                result = await asyncio.to_thread(self._join, tenant, join, request.passphrase)
+                self._tenants.save(tenant)
+            except BaseException:
+                self._tenants.delete(name)  # safe to discard: the recovery key has not been shown yet
+                raise
+            await self._supervisor.start_tenant(name, request.passphrase)
+        return AddedTenant(
+            name, str(data_dir.path), created.member, created.recovery_key, result.state, result.admission
+        )
+
+    def _join(self, tenant: HostedTenant, request: JoinCoop, passphrase: str | None) -> JoinResult:
+        context, lock = open_context(tenant.data_dir, self._node.context.env, passphrase)
+        try:
+            context.consensus.heartbeats.is_node_running = False
+            return asyncio.run(founding.join_coop(context, request))
+        finally:
+            context.database.close()
+            lock.release()
+
+    async def start(self, request: StartTenant) -> Acknowledgment:
+        """Start a tenant's node, or restart it if its limits change."""
+        async with self._supervisor.lock:
+            before = self._tenants.get_unless_moved(request.name)
+            after = _set_limits(replace(before, status=TenantStatus.ACTIVE), request)
+            if request.domains is not None:
+                after = replace(after, domains=self._parse_domains(after.name, request.domains))
+            is_locked = keystore.is_encrypted(after.data_dir.keys) and request.passphrase is None
+            self._tenants.save(after)
+            if after != before:
+                await self._supervisor.stop_tenant(after.name)
+            if not is_locked:  # otherwise the seller enters the passphrase on their own page
+                await self._supervisor.start_tenant(after.name, request.passphrase)
+        return Acknowledgment()
+
+    def _parse_domains(self, name: str, texts: tuple[str, ...]) -> tuple[str, ...]:
+        domains = {addresses.parse_domain(text, self._node.context.config.public_url) for text in texts}
+        for other in self._tenants.list_all():
+            if other.name != name and (taken := domains.intersection(other.domains)):
+                raise InvalidInputError(
+                    "{domain} is assigned to '{seller}'. Remove it there first.", domain=min(taken), seller=other.name
+                )
+        return tuple(sorted(domains))
+
+    async def stop(self, request: StopTenant) -> Acknowledgment:
+        """Stop a tenant's node until it is started again. One that has moved stays marked as such."""
+        async with self._supervisor.lock:
+            if self._tenants.get(request.name).status is TenantStatus.ACTIVE:
+                self._tenants.set_status(request.name, TenantStatus.STOPPED)
+            await self._supervisor.stop_tenant(request.name)
+        return Acknowledgment()
+
+    async def remove_moved(self, name: str) -> None:
+        """Delete what is left of a tenant that has moved away."""
+        async with self._supervisor.lock:
+            if self._tenants.get(name).status is not TenantStatus.MOVED:
+                raise InvalidInputError("'{seller}' has not moved, so their keys exist only here.", seller=name)
+            await asyncio.to_thread(self._tenants.delete, name)
+
+    async def create_login(self, request: CreateTenantLogin) -> LoginLink:
+        """Return a one-time link to a tenant's admin pages, waiting for its node to start."""
+        tenant = self._tenants.get_unless_moved(request.name)
+        if tenant.status is not TenantStatus.ACTIVE or self._supervisor.is_locked(tenant.name):
+            raise InvalidInputError("The node of '{name}' is not running. Start it first.", name=tenant.name)
+        for _ in range(STARTUP_POLLS):
+            if (client := await asyncio.to_thread(SocketRpcClient.find, tenant.data_dir)) is not None:
+                login = CreateLoginLink(request.username, request.is_invitation)
+                link = await asyncio.to_thread(client.execute, login)
+                link.urls = link.urls[-1:]  # the first is the tenant's own port, which only this machine can reach
+                return link
+            await asyncio.sleep(STARTUP_POLL_INTERVAL_S)
+        path = self._tenants.get_log_path(tenant.name)
+        raise NodeError("The node of '{name}' is not responding. Check {path}.", name=tenant.name, path=path)
+
+
+def summarize_tenant(tenant: HostedTenant) -> TenantSummary:
+    """Return a tenant's state and resource use. Blocks while it asks the tenant's node."""
+    client, node = SocketRpcClient.find(tenant.data_dir), None
+    with suppress(NodeError):  # it has just stopped
+        node = None if client is None else client.execute(GetStatus())
+    label = tenant.status.value
+    if node is None and tenant.status is TenantStatus.ACTIVE:
+        label = "waiting for passphrase" if keystore.is_encrypted(tenant.data_dir.keys) else "not running"
+    return TenantSummary(
+        seller=tenant.name,
+        member=tenant.member,
+        name=None if node is None else node.name,
+        status=label,
+        is_member=None if node is None else node.is_member,
+        records=None if node is None or node.published_version is None else node.published_version.records,
+        max_listings=tenant.max_listings,
+        disk_bytes=tenant.get_disk_usage_bytes(),
+        max_disk_mb=tenant.max_disk_mb,
+        domains=tenant.domains,
+        memory_bytes=None if client is None else _get_memory_bytes(client.runtime_info.pid),
+    )
+
+
+def _set_limits(tenant: HostedTenant, request: AddTenant | StartTenant) -> HostedTenant:
+    return replace(
+        tenant,
+        max_listings=request.max_listings or tenant.max_listings,
+        max_disk_mb=request.max_disk_mb or tenant.max_disk_mb,
+    )
+
+
+def _get_memory_bytes(pid: int) -> int | None:
+    """Return a process's proportional set size (PSS), or None if unavailable."""
+    try:
+        match = re.search(r"^Pss:\s+(\d+) kB", Path(f"/proc/{pid}/smaps_rollup").read_text("ascii"), re.M)
+    except (OSError, ValueError):
+        return None
+    return None if match is None else int(match[1]) * 1024

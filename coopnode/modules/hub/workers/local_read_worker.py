@@ -1,0 +1,121 @@
+"""Local worker process that serves catalog reads from the node's database.
+
+It never writes, holds no keys and is not publicly reachable. The node forwards requests to its Unix socket and sends
+changes on stdin. It exits when stdin closes, so it never outlives the node.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import signal
+import sys
+from pathlib import Path
+from typing import Any
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.common import config as config_module
+from coopnode.common import logging as logging_module
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.common.garbage_collector import reduce_collections
+from coopnode.core.context import NodeContext
+from coopnode.core.keystore import MemberKeys
+from coopnode.modules.hub.workers import ipc
+from coopnode.modules.hub.workers.read_only_index import IndexWatcher
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import open_database
+from coopnode.web.api import catalog, products
+from coopnode.web.middleware import responses
+from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
+from coopnode.web.middleware.responses import Handler
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
+from coopnode.web.shop import catalog as catalog_pages
+
+log = logging.getLogger(__name__)
+
+
+def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
+    """Open the running node's data directory read-only. `init` is the node's startup message to this worker."""
+    data_dir = DataDirectory(Path(init["data_dir"]))
+    keys = MemberKeys(b"", b"", tuple(init["identity_log"]), init["claim_id"])
+    config = config_module.load_config(data_dir.config)
+    context = NodeContext(data_dir, keys, config, Environment(), open_database(data_dir.database, config.database_url))
+    context.publisher.instance = init["instance"]
+    watcher = IndexWatcher(data_dir.index, context.database)
+    node = NodeRuntime(context, watcher)
+    node.url = init["url"]
+    watcher.load_sellers()
+    watcher.advance_to(init["searchable_seq"])
+    return node
+
+
+def create_app(node: NodeRuntime) -> web.Application:
+    """Create the worker's application: the catalog and product API and pages."""
+
+    @web.middleware
+    async def add_cache_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Add the headers that the main process needs to cache a worker's response.
+
+        They state how up to date the worker's data was, and the values for the body's `age_s` (data age) placeholders.
+        """
+        progress = f"{node.indexer.searchable_seq}.{node.context.require_membership().roster.slot}"
+        response = await handler(request)
+        response.headers[ipc.PROGRESS_HEADER] = progress
+        if CACHEABLE_AGES_KEY in response:
+            ages_s = response[CACHEABLE_AGES_KEY]
+            response.headers[ipc.AGES_HEADER] = ",".join(map(str, ages_s))
+        return response
+
+    cache = CatalogCache()
+    app = web.Application(middlewares=[responses.locale_middleware, responses.error_middleware, add_cache_headers])
+    app.router.add_routes(
+        [
+            *catalog.create_routes(node, cache),
+            *products.create_routes(node, cache),
+            *catalog_pages.create_routes(node, cache),
+        ]
+    )
+    return app
+
+
+async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
+    """Keep this worker up to date by applying the main process's change messages until the pipe closes."""
+    watcher, context = node.indexer, node.context
+    assert isinstance(watcher, IndexWatcher)
+    while (message := await ipc.read_message(pipe)) is not None:
+        if message["kind"] == ipc.CHANGE_MESSAGE:
+            stream, stock, profile_changed = ipc.decode_change(message)
+            await asyncio.to_thread(watcher.apply_change, stream, stock, profile_changed=profile_changed)
+            continue
+        if (
+            context.membership is None or message["block"] != context.membership.roster.slot
+        ):  # the node may have just joined a co-op
+            await node.read(context.reload)
+        await asyncio.to_thread(watcher.advance_to, message["searchable_seq"])
+
+
+async def run_worker() -> None:
+    """Serve requests until the node exits."""
+    reduce_collections()
+    loop = asyncio.get_running_loop()
+    loop.add_signal_handler(signal.SIGINT, lambda: None)  # Ctrl-C also reaches the node, which stops its workers
+    pipe = asyncio.StreamReader()
+    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(pipe), sys.stdin)
+    init = await ipc.read_message(pipe)
+    if init is None:
+        return
+    node = await asyncio.to_thread(open_read_only_node, init)
+    logging_module.configure_logging(node.context.config.log_format, node.context.config.log_level)
+    runner = web.AppRunner(create_app(node), access_log=None, shutdown_timeout=1, max_line_size=MAX_LINE_BYTES)
+    await runner.setup()
+    await web.UnixSite(runner, init["socket"]).start()
+    await follow_node(node, pipe)
+    await runner.cleanup()
+    node.context.database.close()
+
+
+if __name__ == "__main__":
+    asyncio.run(run_worker())

@@ -1,0 +1,276 @@
+"""Pool of worker processes that serve expensive read-only requests.
+
+Clients always connect to the main process, which checks the response cache and forwards only expensive requests.
+Writes, gossip and sessions stay in the main process. If a worker fails, the main process handles the request itself and
+restarts the worker.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import partial
+
+import aiohttp
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Middleware
+from yarl import URL
+
+from coopnode.core.supervision import idle, waiting
+from coopnode.modules.hub.workers import ipc
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.replica_modes import ReplicaMode
+from coopnode.protocol.encoding import encode
+from coopnode.storage import Transaction
+from coopnode.storage.trie.collections import CollectionChanges
+from coopnode.web.middleware import response_cache, responses
+from coopnode.web.middleware.responses import Handler
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY, DOMAIN_STOREFRONT_KEY
+
+log = logging.getLogger(__name__)
+WORKER_ROUTES = frozenset(
+    (
+        *("/", "/category/{category}", "/api/v1/categories", "/product/{product_id}", "/listing/{member}/{sku}"),
+        *("/api/v1/products", "/api/v1/products/{product_id}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
+        "/api/v1/suggestions",
+    )
+)
+"""Routes that are expensive and return the same response to everyone."""
+WORKER_INFO_META_KEY = "workers"
+"""Key in `meta` under which the node describes itself to remote workers. The value is public."""
+SHARED_SETTINGS = (
+    "name",
+    "public_url",
+    "currency",
+    "language",
+    "images",
+    "requests_per_minute",
+    "guest_retention_days",
+)
+"""Settings that appear on pages or apply to clients."""
+_REQUEST_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_LANGUAGE, hdrs.COOKIE, hdrs.IF_NONE_MATCH)
+_RESPONSE_HEADERS = (*responses.NOT_MODIFIED_HEADERS, hdrs.CONTENT_TYPE, hdrs.LINK)
+WORKER_TIMEOUT_S = 30.0
+RESTART_DELAY_S = 1.0
+"""Delay before restarting a worker that exited."""
+BLOCK_POLL_INTERVAL_S, INDEX_POLL_INTERVAL_S = 1.0, 0.01
+"""Polling intervals for a new governance block and for search indexer progress."""
+MAX_BACKLOG_BYTES = 64 * 1024 * 1024
+"""A worker with this much unread IPC data is restarted, which makes it reload everything."""
+
+
+def publish_worker_info(tx: Transaction, node: NodeRuntime) -> None:
+    """Store the node's identity, URL and settings in the database for remote workers to read.
+
+    Workers need every member's catalog, so a node that stores only some catalogs deletes this information instead.
+    """
+    context = node.context
+    info = {
+        "identity_log": list(context.keys.identity_log),
+        "claim_id": context.keys.claim_id or b"",
+        "instance": context.publisher.instance,
+        "url": node.url,
+        "settings": {name: getattr(context.config, name) for name in SHARED_SETTINGS},
+    }
+    tx.meta.set(WORKER_INFO_META_KEY, encode(info) if context.scope.replica is ReplicaMode.FULL else None)
+
+
+@dataclass(slots=True)
+class WorkerProcess:
+    """Handle to one worker process."""
+
+    process: asyncio.subprocess.Process
+    client: aiohttp.ClientSession
+    is_ready: bool = False
+    in_flight: int = 0
+    """Number of requests the worker is handling."""
+
+    def send(self, message: bytes) -> None:
+        pipe = self.process.stdin
+        assert pipe is not None
+        if pipe.transport.get_write_buffer_size() > MAX_BACKLOG_BYTES:
+            self.process.kill()
+        elif not pipe.is_closing():
+            pipe.write(message)
+
+
+@dataclass
+class WorkerPool:
+    """A node's worker processes, which serve read-only requests. All methods run on the event loop."""
+
+    node: NodeRuntime
+    workers: dict[int, WorkerProcess] = field(default_factory=dict)
+    _tasks: list[asyncio.Task[None]] = field(default_factory=list)
+    _seq: int = 0
+    """Sequence number of the latest database change."""
+    _changed: asyncio.Event = field(default_factory=asyncio.Event)
+    _local_in_flight: int = 0
+    """Number of requests the main process is handling."""
+
+    def start(self) -> None:
+        """Start the configured number of worker processes.
+
+        A node that stores only some catalogs starts none, because workers cannot forward queries to other nodes.
+        """
+        tasks = self.node.context.tasks
+        if self.node.context.config.database_url:
+            self._tasks = [tasks.start("worker info", lambda: self.node.write(publish_worker_info, self.node))]
+        worker_count = self.node.context.config.workers
+        if not worker_count or self.node.context.scope.replica is not ReplicaMode.FULL:
+            return
+        self.node.indexer.on_change = self._broadcast_change
+        self._tasks += [tasks.start("worker process", partial(self._supervise, index)) for index in range(worker_count)]
+        self._tasks.append(tasks.start("worker updates", self._broadcast_progress))
+
+    async def stop(self) -> None:
+        """Stop all workers."""
+        self.node.indexer.on_change = None
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    @property
+    def ready_count(self) -> int:
+        """Number of workers ready to handle requests."""
+        return sum(worker.is_ready for worker in self.workers.values())
+
+    def create_middleware(self) -> Middleware:
+        """Return middleware that dispatches an expensive read request to the least busy process."""
+
+        @web.middleware
+        async def dispatch(request: web.Request, handler: Handler) -> web.StreamResponse:
+            worker = self._pick_worker(request)
+            if worker is not None:
+                response = await self._forward(worker, request)
+                if response is not None:
+                    return response
+            self._local_in_flight += 1
+            try:
+                return await handler(request)
+            finally:
+                self._local_in_flight -= 1
+
+        return dispatch
+
+    def _pick_worker(self, request: web.Request) -> WorkerProcess | None:
+        resource = request.match_info.route.resource
+        if (
+            resource is None
+            or resource.canonical not in WORKER_ROUTES
+            or DOMAIN_STOREFRONT_KEY in request
+            or not response_cache.is_cacheable_request(request)
+        ):
+            return None
+        # The main process has other work, so it takes a request only when every worker is busier.
+        candidate = min(
+            (worker for worker in self.workers.values() if worker.is_ready),
+            key=lambda worker: worker.in_flight,
+            default=None,
+        )
+        return None if candidate is None or candidate.in_flight > self._local_in_flight else candidate
+
+    async def _forward(self, worker: WorkerProcess, request: web.Request) -> web.Response | None:
+        """Forward a request to a worker process and return its response, or None if the worker failed."""
+        url = URL(f"http://worker{request.rel_url.raw_path_qs}", encoded=True)
+        headers = {name: request.headers[name] for name in _REQUEST_HEADERS if name in request.headers}
+        worker.in_flight += 1
+        try:
+            async with worker.client.get(url, headers=headers, allow_redirects=False) as upstream:
+                body = await upstream.read()
+        except (aiohttp.ClientError, OSError, TimeoutError) as error:
+            log.warning("Worker did not respond: %r", error)
+            return None
+        finally:
+            worker.in_flight -= 1
+        if upstream.status >= 500:
+            return None
+        response_headers = {name: upstream.headers[name] for name in _RESPONSE_HEADERS if name in upstream.headers}
+        response = web.Response(status=upstream.status, body=body, headers=response_headers)
+        return self._apply_age_headers(response, upstream.headers)
+
+    def _apply_age_headers(self, response: web.Response, headers: Mapping[str, str]) -> web.Response:
+        """Leave a worker's response cacheable only if the worker's data was as recent as the main process's.
+
+        A response built from older data is not cached, so its `age_s` (data age) placeholders are filled in now.
+        """
+        if ipc.AGES_HEADER not in headers:
+            return response
+        response[CACHEABLE_AGES_KEY] = [int(age) for age in headers[ipc.AGES_HEADER].split(",") if age]
+        indexed_seq, slot = map(int, headers[ipc.PROGRESS_HEADER].split("."))
+        if (
+            indexed_seq >= self.node.indexer.searchable_seq
+            and slot >= self.node.context.require_membership().roster.slot
+        ):
+            return response
+        return response_cache.fill_age_placeholders(response)
+
+    async def _supervise(self, index: int) -> None:
+        """Keep one worker running."""
+        while True:
+            try:
+                await self._run_worker(index)
+            except OSError as error:
+                log.warning("Could not start worker %d: %s", index, error)
+            log.warning("Worker %d exited; restarting", index)
+            await asyncio.sleep(RESTART_DELAY_S)
+
+    async def _run_worker(self, index: int) -> None:
+        node, path = self.node, self.node.context.data_dir.get_socket_path(f"worker{index}.sock")
+        path.unlink(missing_ok=True)
+        process = await asyncio.create_subprocess_exec(
+            sys.executable, "-m", "coopnode.modules.hub.workers.local_read_worker", stdin=asyncio.subprocess.PIPE
+        )
+        timeout = aiohttp.ClientTimeout(total=WORKER_TIMEOUT_S)
+        async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path)), timeout=timeout) as client:
+            worker = self.workers[index] = WorkerProcess(process, client)
+            try:
+                init = {
+                    "data_dir": str(node.context.data_dir.path),
+                    "identity_log": node.context.keys.identity_log,
+                    "claim_id": node.context.keys.claim_id,
+                    "instance": node.context.publisher.instance,
+                    "url": node.url,
+                    "socket": str(path),
+                    "searchable_seq": node.indexer.searchable_seq,
+                }
+                worker.send(ipc.encode_message(ipc.INIT_MESSAGE, **init))
+                exited = asyncio.create_task(process.wait())
+                while not path.exists() and not exited.done():
+                    await asyncio.wait([exited], timeout=0.05)
+                worker.is_ready = not exited.done()
+                with waiting():
+                    await exited
+            finally:
+                del self.workers[index]
+                if process.returncode is None:
+                    process.kill()
+                    await process.wait()
+                path.unlink(missing_ok=True)
+
+    def _broadcast_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges], seq: int) -> None:
+        self._seq = max(self._seq, seq)
+        self._changed.set()
+        message = ipc.encode_change(stream, changed)
+        if message is not None:
+            for worker in self.workers.values():
+                worker.send(message)
+
+    async def _broadcast_progress(self) -> None:
+        """Keep the workers informed of the latest indexed change and the latest governance block."""
+        indexer, last_sent = self.node.indexer, (-1, -1)
+        while True:
+            membership = self.node.context.membership
+            current = indexer.searchable_seq, -1 if membership is None else membership.roster.slot
+            if current != last_sent:
+                last_sent = current
+                for worker in self.workers.values():
+                    worker.send(ipc.encode_message(ipc.PROGRESS_MESSAGE, searchable_seq=current[0], block=current[1]))
+            if current[0] < self._seq:
+                await idle(INDEX_POLL_INTERVAL_S)
+                continue
+            self._changed.clear()
+            await idle(BLOCK_POLL_INTERVAL_S, self._changed)

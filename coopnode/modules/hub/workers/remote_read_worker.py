@@ -1,0 +1,258 @@
+"""Remote worker: serves catalog reads from the node's PostgreSQL database and proxies everything else.
+
+It never writes to the database, holds no keys, and stores only a rebuildable search index. It listens for database
+notifications and also polls every second. Changes are found by sequence number, so a lost connection delays them but
+loses none.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import shutil
+import signal
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
+from typing import Any, TypeVar, cast
+
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Middleware
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.catalog.search.change_poller import ChangePoller, StreamChange
+from coopnode.catalog.search.index import CorruptIndexError
+from coopnode.common.config import NodeConfig
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.common.errors import NodeError
+from coopnode.common.garbage_collector import reduce_collections
+from coopnode.core.context import NodeContext
+from coopnode.core.keystore import MemberKeys
+from coopnode.modules.hub.postgres.database import ReadOnlyPostgresDatabase, check_version, open_reader_database
+from coopnode.modules.hub.workers.pool import WORKER_INFO_META_KEY, WORKER_ROUTES
+from coopnode.modules.hub.workers.proxy_to_node import NodeProxy
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.encoding import unpack
+from coopnode.storage import StorageError, StorageUnavailableError, Transaction
+from coopnode.web.api import catalog, products
+from coopnode.web.listener import PublicListener
+from coopnode.web.middleware import response_cache, responses
+from coopnode.web.middleware.connection_limits import create_limited_runner
+from coopnode.web.middleware.fair_queue import (
+    create_fair_queue_middleware,
+    create_search_limit_middleware,
+    release_slot_on_prepare,
+)
+from coopnode.web.middleware.responses import Handler
+from coopnode.web.shop import catalog as catalog_pages
+from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S
+
+log = logging.getLogger(__name__)
+T = TypeVar("T")
+NONCE_META_KEY = "store_nonce"
+POLL_INTERVAL_S, DEBOUNCE_S, RETRY_DELAY_S = 1.0, 0.02, 1.0
+"""Polling interval, time to let changes accumulate, and delay before retrying after an error."""
+HEALTH_PATHS = ("/healthz", "/readyz")
+
+
+class RemoteWorker:
+    """A read-only node that follows the main node's database."""
+
+    def __init__(self, data_dir: DataDirectory, config: NodeConfig, node_url: str) -> None:
+        """Open the database named by the `database_url` setting. Raises NodeError or StorageError."""
+        self.database: ReadOnlyPostgresDatabase = open_reader_database(data_dir.database, config.database_url)
+        try:
+            info, self._nonce = self.database.read(_read_worker_info)
+            url = node_url or info["url"]
+            if not node_url and url.startswith(("http://0.0.0.0:", "http://[::]:")):
+                raise NodeError("Specify how this worker reaches its node: `--node http://HOST:8420`.")
+            _discard_foreign_index(data_dir, self._nonce)
+            keys = MemberKeys(b"", b"", tuple(info["identity_log"]), info["claim_id"] or None)
+            context = NodeContext(
+                data_dir,
+                keys,
+                replace(config, database_url="", workers=0, **info["settings"]),
+                Environment(),
+                self.database,
+            )
+            context.publisher.instance = info["instance"]
+            self.node = NodeRuntime(context)
+        except BaseException:
+            self.database.close()
+            raise
+        self.node.url = url
+        self.proxy = NodeProxy(url)
+        self.database_error = ""
+        """Why the database is unavailable, or "" while it is available."""
+        self._trail = ChangePoller()
+        self._index_executor = ThreadPoolExecutor(1, "index")
+        self._listen_executor = ThreadPoolExecutor(1, "listener")
+
+    async def start(self) -> None:
+        """Start building or updating the search index."""
+        await self.node.read(self._trail.mark_all_seen)
+        await self.node.indexer.start(partial(_run_in, self._index_executor))
+
+    async def follow_changes(self) -> None:
+        """Watch the database for changes. Raises if it is taken over by another node or its schema version changes."""
+        while True:
+            try:
+                notified = await _run_in(self._listen_executor, self.database.wait_for_change, POLL_INTERVAL_S)
+                changes, has_new_block = await self.node.read(self._poll_changes)
+                for change in changes:  # do this before anything else can fail, as these changes are not returned again
+                    self.node.indexer.submit_change(*change)
+                if has_new_block:
+                    await self.node.read(self.node.context.reload)
+            except StorageUnavailableError as error:
+                if not self.database_error:
+                    log.warning("%s", error)
+                self.database_error = str(error)
+                await asyncio.sleep(RETRY_DELAY_S)
+                continue
+            if self.database_error:
+                log.info("Database connection restored")
+            self.database_error = ""
+            if notified:
+                self.database.version += 1  # invalidates the response cache
+                await asyncio.sleep(DEBOUNCE_S)
+
+    async def stop(self) -> None:
+        """Stop indexing and close the database."""
+        await self.node.indexer.stop()
+        self._listen_executor.shutdown()
+        self._index_executor.shutdown()
+        self.database.close()
+
+    @property
+    def unready_reasons(self) -> list[str]:
+        """Why this worker cannot serve requests itself; empty if it can."""
+        reasons = ["The node's PostgreSQL database is not responding."] if self.database_error else []
+        return reasons if self.node.indexer.is_ready else [*reasons, "The search index is being built."]
+
+    def _poll_changes(self, tx: Transaction) -> tuple[list[StreamChange], bool]:
+        check_version(tx.connection)
+        if tx.meta.get(NONCE_META_KEY) != self._nonce:
+            raise NodeError(
+                "The database was replaced by an older copy or belongs to another node. Restart this worker."
+            )
+        membership = self.node.context.membership
+        has_new_block = bool(tx.blocks.list_after(-1 if membership is None else membership.roster.slot, 1))
+        return self._trail.poll(tx), has_new_block
+
+
+def create_app(worker: RemoteWorker) -> web.Application:
+    """Create the worker's application, which serves the same URLs as the node."""
+    node, cache = worker.node, CatalogCache()
+
+    async def healthz(_: web.Request) -> web.Response:
+        """Liveness probe."""
+        return _text_response("ok")
+
+    async def readyz(_: web.Request) -> web.Response:
+        """Readiness probe: report whether this worker can serve requests itself."""
+        return (
+            _text_response(" ".join(worker.unready_reasons), 503) if worker.unready_reasons else _text_response("ready")
+        )
+
+    middlewares: list[Middleware] = [
+        create_fair_queue_middleware(),
+        responses.locale_middleware,
+        responses.create_rate_limit_middleware(node),
+        responses.error_middleware,
+        _create_fallback_middleware(worker),
+    ]
+    middlewares += [
+        responses.validate_request_middleware,
+        responses.negotiation_middleware,
+        response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
+        create_search_limit_middleware(node),
+    ]
+    app = web.Application(middlewares=middlewares)
+    app.on_response_prepare.append(responses.add_security_headers)
+    app.on_response_prepare.append(release_slot_on_prepare)
+    app.cleanup_ctx.append(worker.proxy.client_context)
+    app.router.add_routes(
+        [
+            *catalog.create_routes(node, cache),
+            *products.create_routes(node, cache),
+            *catalog_pages.create_routes(node, cache),
+        ]
+    )
+    for path, probe in zip(HEALTH_PATHS, (healthz, readyz), strict=True):
+        app.router.add_get(path, probe)
+    return app
+
+
+async def serve(data_dir: DataDirectory, config: NodeConfig, node_url: str, on_ready: Callable[[str], None]) -> None:
+    """Run a worker until it is stopped. Raises NodeError or StorageError on a fatal error."""
+    reduce_collections()
+    worker = await asyncio.to_thread(RemoteWorker, data_dir, config, node_url)
+    runner = create_limited_runner(
+        create_app(worker), config, worker.node.context.env, SHUTDOWN_TIMEOUT_S, worker.node.context.tasks
+    )
+    await runner.setup()
+    listener = PublicListener(runner)
+    try:
+        await worker.start()
+        url = await listener.open(config.host, config.port)
+        follow_task = asyncio.create_task(worker.follow_changes(), name="follow")
+        for signum in (signal.SIGINT, signal.SIGTERM):
+            asyncio.get_running_loop().add_signal_handler(signum, follow_task.cancel)
+        on_ready(url)
+        try:
+            await asyncio.wait([follow_task])
+        finally:
+            follow_task.cancel()
+        if not follow_task.cancelled():
+            follow_task.result()
+    finally:
+        await listener.close(keep_sockets=False)
+        await runner.cleanup()
+        await worker.stop()
+
+
+def _create_fallback_middleware(worker: RemoteWorker) -> Middleware:
+    """Return middleware that forwards a request to the main node if this worker cannot serve it."""
+
+    @web.middleware
+    async def serve_or_proxy(request: web.Request, handler: Handler) -> web.StreamResponse:
+        resource = request.match_info.route.resource
+        pattern = "" if resource is None else resource.canonical
+        if pattern in HEALTH_PATHS:
+            return await handler(request)
+        if pattern in WORKER_ROUTES and response_cache.is_cacheable_request(request) and not worker.unready_reasons:
+            try:
+                return await handler(request)
+            except (StorageError, CorruptIndexError) as error:
+                log.warning("Falling back to the node: %s", error)
+        return await worker.proxy.forward(request)
+
+    return serve_or_proxy
+
+
+def _read_worker_info(tx: Transaction) -> tuple[dict[str, Any], bytes]:
+    info = tx.meta.get(WORKER_INFO_META_KEY)
+    if info is None:
+        raise NodeError(
+            "The node has not published its worker settings to this database. Run `coopnode run` once with "
+            'this version and `replica = "full"`.'
+        )
+    return cast(dict[str, Any], unpack(info)), tx.meta.get(NONCE_META_KEY) or b""
+
+
+def _discard_foreign_index(data_dir: DataDirectory, nonce: bytes) -> None:
+    """Delete the search index if it was built from another database."""
+    marker_file = data_dir.path / "database"
+    if not marker_file.exists() or marker_file.read_text("utf-8") != nonce.hex():
+        shutil.rmtree(data_dir.index, ignore_errors=True)
+        marker_file.write_text(nonce.hex(), "utf-8")
+
+
+async def _run_in(executor: ThreadPoolExecutor, function: Callable[..., T], *args: object) -> T:
+    return await asyncio.get_running_loop().run_in_executor(executor, partial(function, *args))
+
+
+def _text_response(text: str, status: int = 200) -> web.Response:
+    return web.Response(text=f"{text}\n", status=status, headers={hdrs.CACHE_CONTROL: "no-store"})

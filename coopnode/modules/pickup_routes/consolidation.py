@@ -1,0 +1,167 @@
+"""Find a pickup route that delivers several sellers' goods for less than separate shipping.
+
+Uses local data only. Items that the buyer picks up are excluded, because there is no cost to save.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from heapq import nsmallest
+from itertools import islice
+from math import ceil
+from typing import Any
+
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
+from coopnode.catalog.visibility import load_visibility
+from coopnode.core.context import NodeContext
+from coopnode.modules.pickup_routes import service as pickup_routes
+from coopnode.modules.pickup_routes.service import PickupRoute, PickupRouteTerms
+from coopnode.modules.shopping.planner.distances import GeoPointE7
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
+from coopnode.sales.cart.estimate import SellerEstimate
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.schemas import ConsolidatedDeliverySchema, PickupStopSchema
+from coopnode.storage import Transaction
+
+MAX_CANDIDATE_MEMBERS, MAX_CANDIDATE_ROUTES = 100, 8
+"""Limits on the members considered (nearest first) and the routes evaluated."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConsolidatedDelivery:
+    """A pickup route that covers several of a cart's sellers."""
+
+    route: PickupRoute
+    stops: tuple[tuple[bytes, int], ...]
+    """(seller, grams) in visiting order, as sent in the quote request."""
+
+
+def find_best_consolidation(
+    tx: Transaction,
+    context: NodeContext,
+    estimates: Sequence[SellerEstimate],
+    destination: Mapping[str, Any],
+    locations: Mapping[bytes, tuple[int, int]],
+) -> ConsolidatedDelivery | None:
+    """Return the route that saves the most, or None if none does or the buyer's location is unknown.
+
+    *locations* maps members to latitude and longitude in ten-millionths of a degree.
+    """
+    location = destination.get("place")
+    if location is None:
+        return None
+    buyer, buyer_location = (
+        GeoPointE7(location["lat_e7"], location["lon_e7"]),
+        SearchLocation(location["lat_e7"], location["lon_e7"]),
+    )
+    members = nsmallest(
+        MAX_CANDIDATE_MEMBERS,
+        locations,
+        key=lambda candidate_id: (compute_distance_m(buyer_location, locations[candidate_id]) or 0, candidate_id),
+    )
+    candidates: list[ConsolidatedDelivery] = []
+    for currency in dict.fromkeys(estimate.currency for estimate in estimates):
+        stops = list(_iter_stops(tx, context, [estimate for estimate in estimates if estimate.currency == currency]))[
+            :MAX_ROUTE_STOPS
+        ]
+        if len(stops) < 2:
+            continue
+        terms = (
+            offer
+            for member_id in members
+            for offer in _get_route_terms(tx, context, member_id)
+            if offer.currency == currency
+        )
+        for route_terms in islice(terms, MAX_CANDIDATE_ROUTES):
+            route = pickup_routes.plan_pickup_route(route_terms, stops, buyer, destination.get("country", ""))
+            if route is not None:
+                visits = tuple((stops[index].member_id, stops[index].grams) for index in route.stop_order)
+                candidates.append(ConsolidatedDelivery(route, visits))
+    return max(candidates, key=lambda candidate: candidate.route.saved_minor, default=None)
+
+
+def apply_consolidation(
+    estimates: Sequence[SellerEstimate], consolidation: ConsolidatedDelivery
+) -> tuple[SellerEstimate, ...]:
+    """Return the cart's per-seller estimates, with the sellers on the pickup route switched from shipping to pickup."""
+    sellers = {member_id for member_id, _ in consolidation.stops}
+    return tuple(
+        replace(estimate, method_index=_find_pickup_method(estimate), collector_id=consolidation.route.terms.member_id)
+        if estimate.seller in sellers
+        and estimate.currency == consolidation.route.terms.currency
+        and _is_shipped(estimate)
+        else estimate
+        for estimate in estimates
+    )
+
+
+def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: CatalogReader) -> ConsolidatedDeliverySchema:
+    """Return a consolidated delivery as the API and the cart page show it."""
+    route, currency = consolidation.route, consolidation.route.terms.currency
+    return ConsolidatedDeliverySchema(
+        member=route.terms.member_id.hex(),
+        member_name=catalog.get_member_name(route.terms.member_id),
+        name=route.terms.name,
+        cost=PriceSchema.from_minor(route.cost_minor, currency),
+        savings=PriceSchema.from_minor(route.saved_minor, currency),
+        distance_m=route.meters,
+        stops=tuple(
+            PickupStopSchema(
+                member=member_id.hex(),
+                member_name=catalog.get_member_name(member_id),
+                weight_g=weight_g,
+                share=PriceSchema.from_minor(route.shares_minor[index], currency),
+            )
+            for (member_id, weight_g), index in zip(consolidation.stops, route.stop_order, strict=True)
+        ),
+    )
+
+
+def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) -> list[PickupRouteTerms]:
+    return (
+        pickup_routes.load_route_terms(tx, member_id)
+        if context.require_membership().roster.is_member(member_id)
+        and load_visibility(tx, context).shows_member(member_id)
+        else []
+    )
+
+
+def _iter_stops(
+    tx: Transaction, context: NodeContext, estimates: Sequence[SellerEstimate]
+) -> Iterator[pickup_routes.PickupStop]:
+    """Yield a pickup route stop for each seller in the cart who has a location and would otherwise ship."""
+    for estimate in estimates:
+        location = SellerTerms(tx, context, estimate.seller).get_profile().get("place")
+        if location is not None and _is_shipped(estimate):
+            fee_minor = estimate.shipping_methods[estimate.method_index]["fee_minor"]
+            yield pickup_routes.PickupStop(
+                estimate.seller,
+                GeoPointE7(location["lat_e7"], location["lon_e7"]),
+                _estimate_grams(estimate),
+                fee_minor,
+            )
+
+
+def _is_shipped(estimate: SellerEstimate) -> bool:
+    return estimate.can_be_ordered and estimate.shipping_methods[estimate.method_index]["kind"] == ShippingKind.SHIP
+
+
+def _find_pickup_method(estimate: SellerEstimate) -> int:
+    return next(
+        index for index, method in enumerate(estimate.shipping_methods) if method["kind"] == ShippingKind.PICKUP
+    )
+
+
+def _estimate_grams(estimate: SellerEstimate) -> int:
+    """Estimate the weight from the listings, or from the unit content for goods sold by weight."""
+    total_grams = 0
+    for row in estimate.lines:
+        if row.quoted is not None and row.listing is not None and "fulfillment" not in row.quoted:
+            default_grams = row.listing.get("pack_milli", 1_000) if row.listing.get("unit") == "KGM" else 0
+            total_grams += ceil(decode_decimal(row.quoted["quantity"]) * row.listing.get("weight_g", default_grams))
+    return int(total_grams)

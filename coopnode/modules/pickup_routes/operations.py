@@ -1,0 +1,90 @@
+"""RPC operations for the pickup routes that this member offers."""
+
+from __future__ import annotations
+
+from msgspec.structs import asdict
+
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
+from coopnode.protocol.limits import MAX_KEY_BYTES
+from coopnode.sales.shipping.rpc_schemas import (
+    ListPickupRoutes,
+    PickupRouteList,
+    PickupRouteTermsView,
+    RemovePickupRoute,
+    SetPickupRoute,
+)
+from coopnode.storage import Transaction
+
+_KEY_PREFIX = b"pickup-route/"
+
+
+def set_pickup_route(
+    tx: Transaction, context: NodeContext, request: SetPickupRoute
+) -> tuple[PublishResult, PostCommit]:
+    """Create or replace the terms of a pickup route."""
+    name = " ".join(request.name.split())
+    if not name:
+        raise InvalidInputError("Enter a name for the pickup route, such as cargo bike or van.")
+    profile = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
+    if profile is None or "place" not in records.decode_record(PROFILE, PROFILE_KEY, profile):
+        raise InvalidInputError("Set the location in your profile first. Pickup routes start there.")
+    record = omit_empty({**asdict(request), "kind": PICKUP_ROUTE_KIND, "name": name})
+    post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), record)])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def remove_pickup_route(
+    tx: Transaction, context: NodeContext, request: RemovePickupRoute
+) -> tuple[PublishResult, PostCommit]:
+    """Stop offering a pickup route."""
+    key = _make_key(request.name)
+    if own_records.get_own_record(tx, context, POLICY, key) is None:
+        raise NotFoundError("There is no pickup route named '{name}'.", name=truncate_input(request.name))
+    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPickupRoutes) -> PickupRouteList:
+    """Return the terms of this member's pickup routes."""
+    policies = own_records.get_own_records(tx, context, POLICY)
+    route_records = (
+        records.decode_record(POLICY, key, value) for key, value in policies.items() if key.startswith(_KEY_PREFIX)
+    )
+    routes = [
+        PickupRouteTermsView(
+            name=record.get("name", ""),
+            fee_minor=record["fee_minor"],
+            currency=record["currency"],
+            per_stop_minor=record.get("per_stop_minor", 0),
+            per_km_minor=record.get("per_km_minor", 0),
+            within_m=record.get("within_m"),
+            max_weight_g=record.get("max_weight_g"),
+            tax_bp=record.get("tax_bp"),
+            countries=tuple(record.get("countries", ())),
+            days=tuple(record["days"]) if "days" in record else None,
+        )
+        for record in route_records
+        if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record
+    ]
+    return PickupRouteList(get_publication_status(tx, context), routes)
+
+
+def _make_key(name: str) -> bytes:
+    return _KEY_PREFIX + "-".join(name.casefold().split()).encode()[: MAX_KEY_BYTES - len(_KEY_PREFIX)]
+
+
+OPERATIONS = (
+    mutation(SetPickupRoute, set_pickup_route),
+    mutation(RemovePickupRoute, remove_pickup_route),
+    query(ListPickupRoutes, list_pickup_routes),
+)

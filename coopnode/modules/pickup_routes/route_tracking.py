@@ -1,0 +1,159 @@
+"""Keep a consolidated delivery in step with the orders that it collects (protocol/spec/orders.md, section 6).
+
+Only the buyer's node is a party to all of these orders, so it reports the stops to the carrier, whose node adjusts the
+price and the status. Both functions depend on state alone and are safe to repeat.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json
+from coopnode.modules.pickup_routes import service as pickup_routes
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import decode_decimal, encode_decimal
+from coopnode.protocol.limits import MAX_TITLE_BYTES
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, PickupStatus, ShipmentStatus
+from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.amendments import drafts
+from coopnode.sales.guests import expiry
+from coopnode.sales.orders import loading
+from coopnode.sales.payments.status import iter_events
+from coopnode.storage.tables.orders import GUEST_SIDE
+
+NOTHING_TO_COLLECT = Message("There is nothing left to pick up.").id
+STOP_DROPPED = Message("The delivery costs less because an order on the route was canceled.").id
+CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will pick up this order.").id
+AUTOMATIC_MESSAGES = frozenset({NOTHING_TO_COLLECT, STOP_DROPPED, CARRIER_DROPPED})
+"""Signed in English and translated by exact match."""
+MAX_LISTED_GOODS = 20
+_ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
+
+
+def is_route(mailbox: MessageBox, thread_id: bytes) -> bool:
+    """Return whether an order is a consolidated delivery."""
+    first = mailbox.load_thread(thread_id).first_message
+    return first is not None and "stops" in first.body
+
+
+def get_pickups(order: OrderState) -> list[EventBody]:
+    """Return the stops of a consolidated delivery as the buyer last reported them; [] for any other order.
+
+    A stop that was once reported as canceled stays so, because the carrier has taken it off the price.
+    """
+    reports = _list_reports(order)
+    canceled = {row["member"] for report in reports for row in report if row["status"] == PickupStatus.CANCELED}
+    return [
+        {**row, "status": PickupStatus.CANCELED.value} if row["member"] in canceled else row
+        for row in (reports[-1] if reports else ())
+    ]
+
+
+def _list_reports(order: OrderState) -> list[list[EventBody]]:
+    events = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if "stops" in (order.request or {}) else ()
+    return [list(event.message.body["pickups"]) for event in events]
+
+
+def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
+    """As the buyer, tell the carrier what has changed at the stops, and cancel the delivery if none is left."""
+    if "stops" not in (route.request or {}):
+        return
+    stops = _load_stop_orders(mailbox, thread_id, route)
+    if route.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
+        body = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED}
+        for stop_id, stop in stops.items():
+            is_told = any(event.message.body == body for event in stop.history)
+            if not is_told and _get_status(stop) in (PickupStatus.PREPARING, PickupStatus.READY):
+                _send(mailbox, stop_id, stop, body)
+    if route.status not in _ACTIVE or not stops:
+        return
+    pickups = [_describe_stop(stop) for stop in stops.values()]
+    if route.status is not OrderStatus.SHIPPED and all(row["status"] == PickupStatus.CANCELED for row in pickups):
+        _send(mailbox, thread_id, route, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT})
+    elif [pickups] != _list_reports(route)[-1:]:
+        _send(mailbox, thread_id, route, {"event": OrderEventKind.UPDATE_PICKUPS.value, "pickups": pickups})
+
+
+def build_carrier_event(mailbox: MessageBox, route: OrderState) -> Json | None:
+    """Return the carrier's next automatic event: a lower price, the departure, or the completion of the delivery."""
+    pickups = get_pickups(route)
+    remaining = [row for row in pickups if row["status"] != PickupStatus.CANCELED]
+    if not remaining or route.status not in (OrderStatus.ACCEPTED, OrderStatus.SHIPPED, OrderStatus.RECEIVED):
+        return None
+    if route.status is OrderStatus.ACCEPTED and len(remaining) < len(pickups):
+        price_minor = _compute_reduced_price(mailbox, route, {row["member"] for row in remaining})
+        if price_minor < decode_decimal(route.lines[0].quoted["unit_price_minor"]) and not _has_discount(route):
+            return drafts.build_event(
+                route, drafts.set_prices(route, {0: {"unit_price_minor": price_minor}}), STOP_DROPPED
+            )
+    statuses = {row["status"] for row in remaining}
+    if route.status is OrderStatus.ACCEPTED and statuses <= {PickupStatus.COLLECTED, PickupStatus.RECEIVED}:
+        number = len(route.shipments) + 1
+        return {"event": OrderEventKind.SHIPMENT.value, "shipment": number, "status": ShipmentStatus.SHIPPED.value}
+    is_delivered = route.status is OrderStatus.RECEIVED or statuses == {PickupStatus.RECEIVED}
+    return {"event": OrderEventKind.COMPLETE.value} if is_delivered else None
+
+
+def _has_discount(route: OrderState) -> bool:
+    """Return whether the carrier has adjusted the price by hand, which an automatic change would undo."""
+    return "allowance_minor" in route.lines[0].quoted
+
+
+def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[bytes]) -> int:
+    """Return the agreed price less what the dropped stops cost, or its share by stops if the route is not offered."""
+    request, quote = route.request or {}, route.quote or {}
+    agreed_minor = int(decode_decimal(quote["lines"][0]["unit_price_minor"]))
+    stops = [stop for stop in request["stops"] if stop[0] in members]
+    before, after = (
+        pickup_routes.quote_pickup_route(mailbox.tx, mailbox.context, {**request, "stops": rows}).lines
+        for rows in (request["stops"], stops or request["stops"])
+    )
+    if not before or not after:
+        return agreed_minor * len(stops) // len(request["stops"])
+    return max(0, agreed_minor - int(before[0]["unit_price_minor"] - after[0]["unit_price_minor"]))
+
+
+def _load_stop_orders(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
+    """Return the accepted orders of the same checkout that the carrier collects, by ID, in visiting order."""
+    row = mailbox.tx.orders.get(thread_id, GUEST_SIDE if route.buyer[-1] else "buyer")
+    siblings = mailbox.tx.orders.list_by_cart(row.cart_id) if row and row.cart_id else []
+    stops = {}
+    for member_id, _ in (route.request or {})["stops"]:
+        for sibling in siblings:
+            if sibling.member_id == member_id and sibling.number:
+                order = loading.reduce_thread(mailbox.load_thread(sibling.thread_id))
+                if order and (order.placement or {}).get("collector") == get_party_member_id(route.seller):
+                    stops[sibling.thread_id] = order
+    return stops
+
+
+def _get_status(order: OrderState) -> PickupStatus:
+    if expiry.get_shown_status(order) is OrderStatus.CANCELED:
+        return PickupStatus.CANCELED
+    if order.status is OrderStatus.ACCEPTED:
+        return PickupStatus.PREPARING
+    if not any(line.in_transit for line in order.lines):
+        has_arrived = any(line.received for line in order.lines)
+        return PickupStatus.RECEIVED if has_arrived or order.status is OrderStatus.COMPLETED else PickupStatus.CANCELED
+    is_waiting = any(shipment.status is ShipmentStatus.READY for shipment in order.shipments)
+    return PickupStatus.READY if is_waiting and order.status is OrderStatus.SHIPPED else PickupStatus.COLLECTED
+
+
+def _describe_stop(order: OrderState) -> Json:
+    goods = [
+        [line.quoted["title"][: MAX_TITLE_BYTES // 4], encode_decimal(line.supplied)]
+        for line in order.lines
+        if line.supplied and not is_deposit(line.quoted)
+    ]
+    fields = {"goods": goods[:MAX_LISTED_GOODS], "date": (order.placement or {}).get("delivery_date")}
+    stop = {"member": get_party_member_id(order.seller), "number": order.number, "status": _get_status(order).value}
+    return stop | {name: value for name, value in fields.items() if value}
+
+
+def _send(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
+    mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.seller], seat=order.buyer[-1])

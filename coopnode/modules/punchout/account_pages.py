@@ -1,0 +1,63 @@
+"""The page on which a company's administrator connects its procurement system."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.modules.companies.account_pages.frame import CompanyPage
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
+from coopnode.modules.punchout import connections
+from coopnode.modules.punchout import shop as punchout
+from coopnode.modules.punchout.connections import ConnectionSettings
+from coopnode.modules.punchout.tables import PUNCHOUT_JOB
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import Form
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.shop.account.session import BuyerAuth
+
+MAX_SHOWN_DOCUMENTS = 50
+
+
+def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the PunchOut settings."""
+    node = auth.node
+
+    def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
+        account_id, site = access.company.account_id, punchout.get_site_url(node, request)
+        connection = tx.punchout.get_connection(account_id)
+        form = {"identity": access.company.customer_id.hex()[:16], "secret": connections.generate_token(node.context)}
+        if connection is not None:
+            form = {} if connection.secret else form
+            form |= {name: getattr(connection, name) for name in ("identity", "return_urls", "outbound_url")}
+        documents = tx.punchout.list_documents(account_id, MAX_SHOWN_DOCUMENTS)
+        return {
+            "is_connected": connection is not None,
+            "has_secret": connection is not None and bool(connection.secret),
+            "form": form,
+            "cxml_url": site + punchout.CXML_PATH,
+            "oci_url": site + punchout.OCI_PATH,
+            "documents": [
+                (document, tx.companies.get_purchase(document.cart_id), tx.jobs.get(PUNCHOUT_JOB, document.payload_id))
+                for document in documents
+            ],
+        }
+
+    async def save(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Create or change the connection."""
+        settings = ConnectionSettings(**{name: form.get(name, "").strip() for name in ConnectionSettings.__slots__})
+        await node.write(connections.save_connection, node.context, session.user.user_id, settings)
+        return see_other(page.path, done="saved")
+
+    page = CompanyPage(auth, f"{COMPANY_PATH}/punchout", "punchout", build, CompanyRole.ADMINISTRATOR)
+    yield page.route
+    yield page.form_route("", save, fresh=True)
+    yield page.admin_route("/retry", lambda tx, access, _form: tx.punchout.requeue(access.company.account_id))
+    yield page.admin_route(
+        "/delete", lambda tx, access, _form: tx.punchout.delete_connection(access.company.account_id)
+    )

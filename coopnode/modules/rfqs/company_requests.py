@@ -1,0 +1,112 @@
+"""A company's requests for quotation (RFQs). Accepting a quote is a purchase, with its limits and approval."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import msgspec
+
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import Message, get_locale
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.modules.companies import purchases, users
+from coopnode.modules.companies.purchases import PurchaseRequest
+from coopnode.modules.companies.tables import CompanyRole, PurchaseRow, PurchaseStatus
+from coopnode.modules.rfqs import requests
+from coopnode.modules.rfqs.rpc_schemas import SendRfq
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
+from coopnode.protocol.orders.totals import is_deposit
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders import loading
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.storage import Transaction
+
+RFQS_PATH = f"{users.COMPANY_PATH}/rfqs"
+
+
+def send_rfq(
+    tx: Transaction, context: NodeContext, user_id: int, request: SendRfq, sellers: list[bytes], site_id: int
+) -> tuple[bytes, PostCommit]:
+    """Send an RFQ for delivery to one of the company's sites, and return its ID. Raises NodeError."""
+    access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
+    company, email = access.company, access.user.email
+    address = msgspec.to_builtins(purchases.get_site(tx, company.account_id, site_id))
+    customer = {"name": company.name, "email": email, "shipping_address": address, "vat_id": company.vat_id}
+    customer = {name: value for name, value in customer.items() if value}
+    return requests.send_rfq(mailbox, request, sellers, customer, company, email), mailbox.post_commit
+
+
+def close_rfq(tx: Transaction, context: NodeContext, user_id: int, reference: str) -> tuple[None, PostCommit]:
+    """Close an RFQ. Purchases that were made from it continue. Raises NodeError."""
+    access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
+    requests.close_rfq(mailbox, access.company.account_id, reference)
+    return None, mailbox.post_commit
+
+
+def accept_quote(
+    tx: Transaction,
+    context: NodeContext,
+    user_id: int,
+    reference: str,
+    quote_id: str,
+    cost_center: str = "",
+    purchase_order_number: str = "",
+) -> tuple[PurchaseRow, PostCommit]:
+    """Order the quote that the user has seen, or ask for approval. A second call returns the same purchase.
+
+    Raises NodeError, with status 409 if the seller has replaced the quote or it has expired.
+    """
+    access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
+    answers = requests.load_rfq(mailbox, access.company.account_id, reference).answers
+    answer = next((row for row in answers if row.quote and row.quote.id == quote_id and row.status == "quoted"), None)
+    if answer is None:
+        raise NodeError("This quote has changed or expired. Nothing was ordered.", status=409, code="quote_changed")
+    thread_id = bytes.fromhex(answer.order)
+    if (existing := find_purchase(tx, thread_id)) is not None:
+        return existing, PostCommit()
+    sent, quote = tx.offers.get_rfq(thread_id), order_operations.load_order(mailbox, thread_id).quote
+    if sent is None or quote is None:
+        raise NotFoundError("Order not found.")
+    items = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line))
+    limit = PriceLimit(
+        compute_quote_total(quote, 0).total_minor, quote["currency"], quote["shipping_methods"][0]["name"]
+    )
+    request = PurchaseRequest(
+        (SellerOrderDraft(bytes.fromhex(answer.member), tuple(items.items()), limit, offer_id=quote["offer"]),),
+        loading.load_guest_contact(mailbox, thread_id)[0].shipping_address,
+        cost_center,
+        purchase_order_number,
+        request_fields={"language": get_locale()},
+    )
+    purchase, post_commit = purchases.submit_purchase(
+        tx, context, user_id, checkout.generate_access_token(context.env), request
+    )
+    tx.offers.save_rfq(replace(sent, purchase_id=purchase.cart_id))
+    return purchase, post_commit
+
+
+def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
+    """Return the purchase that accepts one seller's quote, unless it has come to nothing."""
+    sent = tx.offers.get_rfq(thread_id)
+    purchase = None if sent is None else tx.companies.get_purchase(sent.purchase_id)
+    if purchase is None or purchase.status is PurchaseStatus.PENDING:
+        return purchase
+    is_sold = any(row.status not in purchases.UNSOLD_STATUSES for row in tx.orders.list_by_cart(purchase.cart_id))
+    return purchase if is_sold else None
+
+
+def notify_requester(mailbox: MessageBox, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
+    """Email the user who sent an RFQ when a seller first quotes. Later quotes send nothing, so a seller cannot spam."""
+    tx, sent = mailbox.tx, mailbox.tx.offers.get_rfq(thread_id) if order.status is OrderStatus.QUOTED else None
+    if sent is None or not sent.requester:
+        return
+    tx.offers.save_rfq(replace(sent, requester=""))
+    for user in users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER):
+        if user.email == sent.requester:
+            text = Message("A seller has answered your request “{title}”:", title=(order.request or {})["rfq"]["title"])
+            users.queue_email(tx, mailbox.context, user, Message("New quote"), text, f"{RFQS_PATH}/{rfq_id.hex()}")

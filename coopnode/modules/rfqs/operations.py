@@ -1,0 +1,132 @@
+"""RPC operations for requests for quotation (RFQs): this member as a buyer, and as a seller who answers."""
+
+from __future__ import annotations
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.money import parse_price_input, parse_quantity_input, parse_tax_rate_input
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.rfqs import requests
+from coopnode.modules.rfqs.requests import MEMBER_ACCOUNT
+from coopnode.modules.rfqs.rpc_schemas import (
+    CloseRfq,
+    ListRfqQuotes,
+    QuotedItemInput,
+    QuoteRfq,
+    RfqQuoteList,
+    RfqView,
+    SendRfq,
+)
+from coopnode.modules.storefronts.sections import resolve_member
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.limits import MAX_TITLE_BYTES
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders import offers, seller_automation
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.offer_schemas import OfferItem
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderFilter, OrderRow
+
+MAX_SCANNED_QUOTES = 500
+
+
+def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> tuple[RfqView, PostCommit]:
+    """Send an RFQ in this member's name."""
+    mailbox, sellers = MessageBox(tx, context), [resolve_member(tx, context, name) for name in request.members]
+    customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
+    rfq_id = requests.send_rfq(mailbox, request, sellers, customer)
+    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex()), mailbox.post_commit
+
+
+def close_rfq(tx: Transaction, context: NodeContext, request: CloseRfq) -> tuple[RfqView, PostCommit]:
+    """Close one of this member's RFQs."""
+    mailbox = MessageBox(tx, context)
+    requests.close_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
+    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq), mailbox.post_commit
+
+
+def list_quotes(tx: Transaction, context: NodeContext, _request: ListRfqQuotes) -> RfqQuoteList:
+    """Return the RFQs that this member has sent, and the open ones that it has received."""
+    mailbox, received = MessageBox(tx, context), []
+    for status in requests.OPEN_STATUSES:
+        for row in tx.orders.search(OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0):
+            is_candidate = status is OrderStatus.REQUESTED or tx.offers.find_answer(row.thread_id) is not None
+            if is_candidate and "rfq" in (order_operations.load_order(mailbox, row.thread_id).request or {}):
+                received.append(requests.build_view(mailbox, row.thread_id, [row]))
+    return RfqQuoteList(requests.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
+
+
+def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderState]:
+    """Return an RFQ that this member has received, by its order's ID or a prefix of it. Raises NotFoundError."""
+    row = order_operations.find_order(mailbox.tx, reference, OrderSide.SELLER)
+    order = order_operations.load_order(mailbox, row.thread_id)
+    if "rfq" not in (order.request or {}):
+        raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))
+    return row, order
+
+
+def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> tuple[RfqView, PostCommit]:
+    """Answer an RFQ with an offer, and withdraw any earlier one."""
+    mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
+    row, order = find_received(mailbox, request.order)
+    seller_automation.require_synced(context)
+    if order.status not in requests.OPEN_STATUSES:
+        raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")
+    currencies = ((terms.get_listing(line.sku) or {}).get("currency", "") for line in request.lines)
+    currency = request.currency.upper() or next(filter(None, currencies), "")
+    if not request.lines or len({line.item for line in request.lines}) < len(request.lines):
+        raise InvalidInputError("Enter at least one product, and each product only once.")
+    items = [_parse_line(order, line, currency) for line in request.lines]
+    if (previous := tx.offers.find_answer(row.thread_id)) is not None:
+        offers.withdraw_offer(tx, previous.offer_id)
+    offer = offers.create_offer(
+        tx,
+        context,
+        items,
+        buyer=order.buyer,
+        until_ms=terms.now_ms + request.days * DAY_MS,
+        currency=currency,
+        shipping_fee_minor=parse_price_input(request.shipping_fee, currency) if request.shipping_fee.strip() else None,
+        text=request.text.replace("\r\n", "\n"),
+        request_thread=row.thread_id,
+    )
+    positions = [[item.sku, line.item - 1] for item, line in zip(items, request.lines, strict=True)]
+    seller_automation.send_quote(mailbox, row.thread_id, order, {"rfq_lines": positions})
+    quoted = order_operations.load_order(mailbox, row.thread_id)
+    if quoted.status is not OrderStatus.QUOTED or (quoted.quote or {}).get("unavailable"):
+        skus = [sku for sku, _reason in (quoted.quote or {}).get("unavailable", ())] or dict(offer.items)
+        raise InvalidInputError(
+            "You do not have enough stock of {skus}. Offer less, or update your stock first.", skus=", ".join(skus)
+        )
+    return requests.build_view(mailbox, row.thread_id, [row]), mailbox.post_commit
+
+
+def _parse_line(order: OrderState, line: QuotedItemInput, currency: str) -> OfferItem:
+    request = order.request or {}
+    requested = list(zip(request["items"], request["rfq"]["descriptions"], strict=False))
+    if not 0 < line.item <= len(requested):
+        raise InvalidInputError("The request has no item {number}.", number=line.item)
+    (_placeholder, quantity), description = requested[line.item - 1]
+    quantity = parse_quantity_input(line.quantity) if line.quantity.strip() else decode_decimal(quantity)
+    price_minor = parse_price_input(line.unit_price, currency)
+    if line.sku.strip():
+        return OfferItem(line.sku.strip(), quantity, price_minor)
+    if not line.tax_rate.strip():
+        raise InvalidInputError("Item {number} needs one of your SKUs, or else a tax rate.", number=line.item)
+    title = description.encode()[:MAX_TITLE_BYTES].decode(errors="ignore")
+    return OfferItem(f"#{line.item}", quantity, price_minor, title, parse_tax_rate_input(line.tax_rate), False)
+
+
+OPERATIONS = (
+    mutation(SendRfq, send_rfq),
+    query(ListRfqQuotes, list_quotes),
+    mutation(QuoteRfq, quote_rfq),
+    mutation(CloseRfq, close_rfq),
+)

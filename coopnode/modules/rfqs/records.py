@@ -1,0 +1,110 @@
+"""Queries for members' requests for quotation (RFQs), including posts that ask for help or offer help.
+
+They are stored as `rfq` catalog records. Lists omit expired requests. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.seller_share import share_first_page
+from coopnode.core.context import NodeContext
+from coopnode.modules.shopping.parser.models import LineQuantity
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import RFQ
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+PIECES = "C62"
+HELP_REQUEST, HELP_OFFER = "help", "offer"
+"""Kinds for requesting and offering help. Any other record requests goods or services."""
+_FIRST_PAGE_SIZE = 20
+_MAX_RFQS_PER_MEMBER = 1_000
+"""Limits spam."""
+
+
+@dataclass(frozen=True, slots=True)
+class PublishedRfq:
+    """A member's published request for quotation (RFQ). It may instead ask for help or offer help."""
+
+    member: str
+    """Member ID in hex."""
+    member_name: str
+    key: str
+    """Unique among the member's requests."""
+    title: str
+    text: str
+    quantity: LineQuantity | None
+    updated_at_ms: int
+    expires_at_ms: int | None
+    kind: str = ""
+    """`HELP_REQUEST`, `HELP_OFFER`, or "" for goods and services."""
+    purpose: str = ""
+    location: str = ""
+    budget: tuple[int, str] | None = None
+    """(minor units, currency)."""
+
+    def is_expired(self, now_ms: int) -> bool:
+        """Return whether the request for quotation has expired."""
+        return self.expires_at_ms is not None and self.expires_at_ms <= now_ms
+
+
+def derive_rfq_key(title: str) -> bytes:
+    """Derive the record key of a request for quotation from its title, so that reusing a title replaces it."""
+    return hashlib.sha256(" ".join(title.casefold().split()).encode("utf-8", "replace")).hexdigest()[:16].encode()
+
+
+def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[PublishedRfq]:
+    """Return all members' open requests for quotation, newest first, except that nobody fills the first page."""
+    ids = catalog.list_member_ids()
+    rfqs = [rfq for member_id in ids for rfq in iter_member_rfqs(tx, catalog, member_id, context.env.now_ms())]
+    rfqs.sort(key=lambda rfq: (-rfq.updated_at_ms, rfq.member, rfq.key))
+    return share_first_page(rfqs, _FIRST_PAGE_SIZE, lambda rfq: rfq.member)
+
+
+def iter_member_rfqs(tx: Transaction, catalog: CatalogReader, member_id: bytes, now_ms: int) -> Iterator[PublishedRfq]:
+    """Yield one member's open requests for quotation."""
+    rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), RFQ)
+    for (key, value), _ in zip(rows, range(_MAX_RFQS_PER_MEMBER), strict=False):
+        rfq = _decode_rfq(catalog, member_id, key, value, now_ms)
+        if rfq is not None and not rfq.is_expired(now_ms):
+            yield rfq
+
+
+def find_rfq(tx: Transaction, catalog: CatalogReader, member_id: bytes, key: str, now_ms: int) -> PublishedRfq | None:
+    """Return a member's request for quotation by key, even if it has expired, or None if it was deleted."""
+    value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), RFQ, key.encode())
+    return None if value is None else _decode_rfq(catalog, member_id, key.encode(), value, now_ms)
+
+
+def _decode_rfq(catalog: CatalogReader, member_id: bytes, key: bytes, value: bytes, now_ms: int) -> PublishedRfq | None:
+    try:
+        fields, name = records.decode_record(RFQ, key, value), key.decode("ascii")
+    except (ProtocolError, UnicodeDecodeError):
+        return None  # Treat invalid records as absent. Pages need an ASCII key.
+    return build_rfq(fields, member_id.hex(), catalog.get_member_name(member_id), name, now_ms)
+
+
+def build_rfq(fields: Mapping[str, Any], member: str, name: str, key: str, now_ms: int) -> PublishedRfq:
+    """Build a request for quotation from its catalog record's fields, capping a future timestamp at *now_ms*."""
+    quantity = fields.get("quantity_milli")
+    return PublishedRfq(
+        member,
+        name,
+        key,
+        fields["title"],
+        fields.get("text", ""),
+        None if quantity is None else LineQuantity(quantity, fields.get("unit", PIECES)),
+        min(fields["updated_at_ms"], now_ms),
+        fields.get("until_ms"),
+        fields.get("kind", ""),
+        fields.get("purpose", ""),
+        fields.get("location", ""),
+        (fields["budget_minor"], fields["currency"]) if "budget_minor" in fields else None,
+    )

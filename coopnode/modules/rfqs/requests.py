@@ -1,0 +1,183 @@
+"""Send a request for quotation (RFQ) for this node's member or for a company, compare the answers, and close it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import get_locale
+from coopnode.common.money import parse_quantity_input
+from coopnode.modules.companies import company_keys
+from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, RfqView, SendRfq
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.models import OrderState, compute_quote_total
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.cart.checkout import MAX_SELLERS_PER_CHECKOUT
+from coopnode.sales.cart.pricing_inputs import require_orderable
+from coopnode.sales.orders import buyer_automation, descriptions
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.offers import MAX_VALID_DAYS
+from coopnode.storage.tables.offers import SentRfqRow
+from coopnode.storage.tables.orders import OrderRow
+
+MAX_ITEMS, MAX_RFQS_PER_DAY, MAX_LISTED_RFQS, MAX_SHOWN_MESSAGES = 200, 20, 50, 5
+MEMBER_ACCOUNT = -1
+"""Stands for this node's member where a company has its account ID."""
+EXPIRED = "expired"
+OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED)
+_LEADING_NUMBER = re.compile(r"[0-9][0-9.,]*(?=[\s×x])")
+
+
+def send_rfq(
+    mailbox: MessageBox,
+    request: SendRfq,
+    sellers: Sequence[bytes],
+    customer: Mapping[str, Any],
+    company: CompanyRow | None = None,
+    requester: str = "",
+) -> bytes:
+    """Send an RFQ to *sellers* and return its ID. *requester* is the email address of a company's user.
+
+    Raises NodeError, after which the caller must roll back.
+    """
+    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    account_id = MEMBER_ACCOUNT if company is None else company.account_id
+    items, title = [" ".join(item.split()) for item in request.items if item.strip()], " ".join(request.title.split())
+    if not title or not 0 < len(items) <= MAX_ITEMS:
+        raise InvalidInputError("Enter a title and 1 to {limit} items.", limit=MAX_ITEMS)
+    if not 0 < len(set(sellers)) <= MAX_SELLERS_PER_CHECKOUT:
+        raise InvalidInputError("Choose 1 to {limit} sellers.", limit=MAX_SELLERS_PER_CHECKOUT)
+    if not 0 < request.days <= MAX_VALID_DAYS:
+        raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
+    if len(tx.offers.list_rfq_ids(account_id, MAX_RFQS_PER_DAY, now_ms - DAY_MS)) >= MAX_RFQS_PER_DAY:
+        raise InvalidInputError("You can send {limit} requests a day. Try again tomorrow.", limit=MAX_RFQS_PER_DAY)
+    rfq_id, text = context.env.random_bytes(16), request.text.strip().replace("\r\n", "\n")
+    fields: dict[str, Any] = {"language": get_locale()} | ({"text": text} if text else {})
+    fields["rfq"] = {"title": title, "descriptions": items, "until_ms": now_ms + request.days * DAY_MS}
+    for seller in dict.fromkeys(sellers):
+        require_orderable(tx, context, seller, ())
+        thread_id = buyer_automation.request_quote(
+            mailbox,
+            seller,
+            [(f"#{number}", _read_quantity(item)) for number, item in enumerate(items, 1)],
+            fields,
+            customer,
+            rfq_id,
+            seat=buyer_automation.MEMBER_SEAT if company is None else buyer_automation.GUEST_SEAT,
+            company_seed=None if company is None else company_keys.load_company_seed(context, company),
+        )
+        tx.offers.save_rfq(SentRfqRow(thread_id, rfq_id, account_id, requester, now_ms))
+    return rfq_id
+
+
+def _read_quantity(item: str) -> Quantity:
+    """Return the number that an item starts with, or 1. It only fills in the seller's form, beside the text."""
+    with suppress(InvalidInputError):
+        return ((match := _LEADING_NUMBER.match(item)) and parse_quantity_input(match[0])) or 1
+    return 1
+
+
+def list_rfqs(mailbox: MessageBox, account_id: int) -> list[RfqView]:
+    """Return a buyer's latest RFQs."""
+    return [
+        load_rfq(mailbox, account_id, rfq_id.hex())
+        for rfq_id in mailbox.tx.offers.list_rfq_ids(account_id, MAX_LISTED_RFQS)
+    ]
+
+
+def load_rfq(mailbox: MessageBox, account_id: int, reference: str) -> RfqView:
+    """Return one of a buyer's RFQs by its ID in hex. Raises NotFoundError."""
+    rfq_id = order_operations.parse_message_id(reference)
+    rows = mailbox.tx.orders.list_by_cart(rfq_id)
+    sent = mailbox.tx.offers.get_rfq(rows[0].thread_id) if rows else None
+    if sent is None or sent.account_id != account_id:
+        raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))
+    return build_view(mailbox, rfq_id, rows)
+
+
+def close_rfq(mailbox: MessageBox, account_id: int, reference: str) -> None:
+    """Cancel an RFQ with all sellers who can still quote. Raises NotFoundError."""
+    for answer in load_rfq(mailbox, account_id, reference).answers:
+        if answer.status in (*OPEN_STATUSES, EXPIRED):
+            thread_id = bytes.fromhex(answer.order)
+            order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
+
+
+def build_view(mailbox: MessageBox, rfq_id: bytes, rows: Sequence[OrderRow]) -> RfqView:
+    """Return an RFQ with the answers in the order threads *rows*."""
+    catalog, now_ms = CatalogReader(mailbox.tx, mailbox.context), mailbox.context.env.now_ms()
+    orders = [order_operations.load_order(mailbox, row.thread_id) for row in rows]
+    request = orders[0].request or {}
+    rfq, answers = request["rfq"], []
+    for row, order in zip(rows, orders, strict=True):
+        quote = _build_quote(order, len(rfq["descriptions"]))
+        is_expired = order.status is OrderStatus.QUOTED and quote is not None and quote.until_ms < now_ms
+        seller_events = (event for event in order.history if event.side is OrderSide.SELLER and event.reason is None)
+        messages = [event for event in seller_events if event.kind in (OrderEventKind.COMMENT, OrderEventKind.REJECT)]
+        answers.append(
+            RfqAnswer(
+                row.thread_id.hex(),
+                row.member_id.hex(),
+                catalog.get_member_name(row.member_id),
+                EXPIRED if is_expired else order.status.value,
+                quote,
+                [descriptions.get_event_text(event) for event in messages[-MAX_SHOWN_MESSAGES:]],
+            )
+        )
+    totals = [
+        (row, row.quote.total) for row in answers if row.quote and row.status == "quoted" and all(row.quote.items)
+    ]
+    if len(totals) > 1 and len({total.currency for _answer, total in totals}) == 1:
+        for answer, total in totals:
+            answer.is_lowest = total.minor == min(other.minor for _answer, other in totals)
+    return RfqView(
+        rfq_id.hex(),
+        rfq["title"],
+        list(rfq["descriptions"]),
+        request.get("text", ""),
+        rows[0].created_at_ms,
+        rfq.get("until_ms"),
+        answers,
+    )
+
+
+def _build_quote(order: OrderState, item_count: int) -> RfqQuote | None:
+    """Return an order's quote with its first shipping method, or None unless each of its lines answers one item."""
+    quote = order.quote
+    if quote is None or order.quote_id is None or "offer" not in quote:
+        return None
+    total, positions, currency = compute_quote_total(quote, 0), dict(quote.get("rfq_lines", ())), order.currency
+    items: list[OfferedItem | None] = [None] * item_count
+    for line in total.lines:
+        if line.is_deposit:
+            continue
+        sku = line.quoted["sku"]
+        position = positions.get(sku, item_count)
+        if position >= item_count or items[position] is not None:  # the comparison would hide this line
+            return None
+        net_minor = sum(other.net_minor for other in total.lines if other.quoted["sku"] == sku)
+        prices = (
+            UnitPriceSchema.from_line(line.quoted, currency),
+            line.tax_included,
+            PriceSchema.from_minor(net_minor, currency),
+        )
+        items[position] = OfferedItem(sku, line.quoted["title"], line.quantity, *prices)
+    is_shipped = quote["shipping_methods"][0]["kind"] != ShippingKind.PICKUP
+    return RfqQuote(
+        order.quote_id.hex(),
+        items,
+        PriceSchema.from_minor(total.shipping_net_minor, currency) if is_shipped else None,
+        PriceSchema.from_minor(total.total_minor - total.net_minor, currency),
+        PriceSchema.from_minor(total.total_minor, currency),
+        quote["until_ms"],
+        quote.get("text", ""),
+    )

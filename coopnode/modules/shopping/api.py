@@ -1,0 +1,183 @@
+"""Shopping list API: match a list against the catalog and plan a trip.
+
+Submitted lists are not stored. The web pages use the same `ShoppingService`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+import msgspec
+from aiohttp import web
+
+from coopnode.catalog.models import SearchLocation, SearchQuery
+from coopnode.catalog.places import geocoding
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import CoverageSchema
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json, to_json
+from coopnode.modules.shopping import operations as shopping_operations
+from coopnode.modules.shopping import views as shopping_views
+from coopnode.modules.shopping.match_models import LinePreference
+from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.planner.problem import PlanningMode
+from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
+from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
+from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
+from coopnode.modules.shopping.service import ShoppingService
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.governance import parameters
+from coopnode.common import opening_hours
+from coopnode.web.api import catalog, endpoints
+from coopnode.web.api.routing import bind_operation, parse_json_body
+from coopnode.web.services import listing_lookup
+from coopnode.web.services.locations import look_up_location
+
+T = TypeVar("T")
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> Iterator[web.RouteDef]:
+    """Return the shopping list API routes."""
+    api = ShoppingApi(node, cache, shopping)
+
+    async def handle_match(request: web.Request) -> web.Response:
+        """Return the offers that match a shopping list."""
+        return no_store_json_response(await api.match_for_guest(await parse_json_body(request, ListMatchRequest)))
+
+    async def handle_plan(request: web.Request) -> web.Response:
+        """Plan a trip for a shopping list."""
+        return no_store_json_response(await api.plan_for_guest(await parse_json_body(request, TripPlanRequest)))
+
+    yield from bind_operation(endpoints.SHOPPING_LIST_MATCH, handle_match)
+    yield from bind_operation(endpoints.SHOPPING_LIST_PLAN, handle_plan)
+
+
+class ShoppingApi:
+    """Shopping list matching and trip planning for the public API and the CLI. Methods raise NodeError.
+
+    For the node's own member, saved preferences apply, their own products are excluded, and a location may be a town
+    name.
+    """
+
+    def __init__(self, node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> None:
+        self._node = node
+        self._cache = cache
+        self._shopping = shopping
+
+    async def match_for_guest(self, request: ListMatchRequest) -> ListMatchResponse:
+        """Return the offers that match a guest's shopping list."""
+        catalog.require_coop(self._node)
+        query = SearchQuery(near=parse_location(request.near), criteria=request.criteria)
+        return await self._match(_to_shopping_list(request), query)
+
+    async def plan_for_guest(self, request: TripPlanRequest) -> TripPlanResponse:
+        """Return trip plans for a guest's shopping list."""
+        catalog.require_coop(self._node)
+        trip = _to_trip_options(request, parse_location(request.near), parse_location(request.end))
+        return await self._plan(request, _to_shopping_list(request), trip, excluded_seller=None)
+
+    async def match_for_member(self, request: MatchShoppingList) -> ListMatchResponse:
+        """Return the other members' offers that match this member's shopping list."""
+        shopping_list = await self._load_member_list(request.text)
+        query = SearchQuery(near=await self._locate(request.near), excluded_seller=self._node.context.member_id)
+        return await self._match(shopping_list, query)
+
+    async def plan_for_member(self, request: PlanShoppingTrip) -> TripPlanResponse:
+        """Return trip plans for buying this member's shopping list from the other members."""
+        shopping_list = await self._load_member_list(request.text)
+        trip = _to_trip_options(request, await self._locate(request.near), await self._locate(request.end))
+        adopted = parameters.get_criteria(self._node.context.require_membership().roster.policy)
+        for name in request.criteria:
+            if name not in adopted:
+                raise InvalidInputError(
+                    "'{name}' is not a criterion adopted by the members. Available: {available}.",
+                    name=name[:60],
+                    available=", ".join(adopted) or Message("none"),
+                )
+        return await self._plan(request, shopping_list, trip, excluded_seller=self._node.context.member_id)
+
+    async def _match(self, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
+        matches = await self._shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
+        lines = tuple(map(shopping_views.serialize_line_match, matches))
+        return await self._read_catalog(
+            lambda reader: ListMatchResponse(
+                lines=lines,
+                found=sum(line.found for line in lines),
+                coverage=msgspec.convert(reader.get_coverage(), CoverageSchema),
+                note=listing_lookup.get_outage_note(self._node),
+            )
+        )
+
+    async def _plan(
+        self,
+        request: TripPlanRequest | PlanShoppingTrip,
+        shopping_list: ShoppingList,
+        trip: TripOptions,
+        *,
+        excluded_seller: bytes | None,
+    ) -> TripPlanResponse:
+        query = SearchQuery(near=trip.start, criteria=request.criteria, excluded_seller=excluded_seller)
+        matches = await self._shopping.match_list(shopping_list, query, customer_id=excluded_seller)
+        selected_mode = PlanningMode(request.mode)
+        plans = await self._shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s)
+        modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
+        return TripPlanResponse(
+            plans=tuple(shopping_views.serialize_trip(plans[mode]) for mode in modes),
+            note=listing_lookup.get_outage_note(self._node),
+        )
+
+    async def _load_member_list(self, text: str) -> ShoppingList:
+        if not await asyncio.to_thread(ShoppingList(text).parse_lines):
+            raise InvalidInputError("The shopping list is empty.")
+        self._node.context.require_membership()
+        return ShoppingList(text, await self._node.read(shopping_operations.load_preferences))
+
+    async def _locate(self, text: str) -> SearchLocation | None:
+        """Look up a location that the member entered. Returns None for "". Raises NodeError."""
+        return (await look_up_location(self._node, self._cache, text, None)).require_location()
+
+    async def _read_catalog(self, read: Callable[[CatalogReader], T]) -> T:
+        return await self._node.read(lambda tx: read(CatalogReader(tx, self._node.context, self._cache)))
+
+
+def _to_shopping_list(request: ListMatchRequest) -> ShoppingList:
+    preferences = {
+        key: LinePreference(frozenset(map(int, preference.only)), frozenset(map(int, preference.exclude)))
+        for key, preference in request.preferences.items()
+    }
+    return ShoppingList(request.text, preferences)
+
+
+def _to_trip_options(
+    request: TripPlanRequest | PlanShoppingTrip, start: SearchLocation | None, end: SearchLocation | None
+) -> TripOptions:
+    departure = request.departure.strip()
+    return TripOptions(
+        start,
+        end,
+        opening_hours.parse_local_time(departure) if departure else None,
+        TravelVehicle(request.vehicle),
+        request.max_stops,
+        request.max_distance_m,
+        request.max_minutes,
+        request.budget_minor,
+        request.substitutes,
+    )
+
+
+def parse_location(text: str) -> SearchLocation | None:
+    """Parse "latitude,longitude", or return None for "". Raises InvalidInputError."""
+    if not text:
+        return None
+    coordinates = geocoding.parse_coordinates(text)
+    if coordinates is None:
+        raise InvalidInputError("Invalid coordinates: {text}.", text=text)
+    return SearchLocation(*coordinates)
+
+
+def no_store_json_response(value: Json | msgspec.Struct) -> web.Response:
+    """Return a JSON response that must not be cached."""
+    return web.Response(text=to_json(value), content_type=endpoints.JSON, headers={"Cache-Control": "no-store"})

@@ -1,0 +1,325 @@
+"""The `coopnode shopping-list` commands: shopping lists, matching and route planning."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from datetime import datetime
+from pathlib import Path
+from typing import get_args
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.shopping.rpc_schemas import (
+    MAX_MEMBER_SOLVER_S,
+    GetShoppingList,
+    ListShoppingLists,
+    MatchShoppingList,
+    PlanShoppingTrip,
+    RemoveShoppingList,
+    SaveShoppingList,
+    SetProductPreference,
+)
+from coopnode.modules.shopping.schemas import (
+    ListCandidateSchema,
+    ListLineSchema,
+    TripModeName,
+    TripPlanSchema,
+    TripPurchaseSchema,
+    VehicleName,
+)
+
+
+@click.group("shopping-list")
+@with_examples(
+    "coopnode shopping-list match shopping.txt", "coopnode shopping-list plan shopping.txt --from 47.05,8.30"
+)
+def shopping_list() -> None:
+    """Match a shopping list to sellers and plan a route."""
+
+
+@shopping_list.command("add")
+@click.argument("name")
+@click.argument("file")
+@json_option
+@with_examples("coopnode shopping-list add saturday shopping.txt", "coopnode shopping-list add saturday -")
+@pass_state
+def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None:
+    """Save the list in FILE (- for stdin) under NAME."""
+    response = state.execute(SaveShoppingList(name=name, text=_read_list_file(file)))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"'{response.name}' has {output.pluralize(len(response.lines), 'item')}.")
+
+
+@shopping_list.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode shopping-list remove saturday")
+@pass_state
+def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a saved list."""
+    response = state.execute(RemoveShoppingList(name))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"Removed '{name}'.")
+
+
+@shopping_list.command("list")
+@json_option
+@with_examples("coopnode shopping-list list")
+@pass_state
+def list_saved_lists(state: CliContext, *, as_json: bool) -> None:
+    """List your saved lists."""
+    response = state.execute(ListShoppingLists())
+    if as_json:
+        output.print_json(response)
+    elif response.lists:
+        rows = [(saved.name, output.format_time(saved.updated_at_ms)) for saved in response.lists]
+        output.print_table(("list", "updated"), rows)
+    else:
+        output.print_line("No saved lists. Add one with `coopnode shopping-list add NAME FILE`.")
+
+
+@shopping_list.command("show")
+@click.argument("name")
+@json_option
+@with_examples("coopnode shopping-list show saturday")
+@pass_state
+def show_list(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show the contents of a saved list."""
+    response = state.execute(GetShoppingList(name))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(response.text, multiline=True)
+
+
+@shopping_list.command("set-preference")
+@click.argument("line")
+@click.option("--only", multiple=True, type=int, help="Accept only this product number. Repeatable.")
+@click.option("--exclude", multiple=True, type=int, help="Exclude this product number. Repeatable.")
+@json_option
+@with_examples(
+    "coopnode shopping-list set-preference flour --only 8040000000056", "coopnode shopping-list set-preference flour"
+)
+@pass_state
+def set_preference(
+    state: CliContext, line: str, only: tuple[int, ...], exclude: tuple[int, ...], *, as_json: bool
+) -> None:
+    """Save your product preference for LINE on all lists.
+
+    Without options, the preference is cleared.
+    """
+    response = state.execute(SetProductPreference(line=line, only=only, exclude=exclude))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(
+            f"Saved the preference for '{response.key}'."
+            if only or exclude
+            else f"Cleared the preference for '{response.key}'."
+        )
+
+
+@shopping_list.command("match")
+@click.argument("file")
+@click.option("--near", default="", help="Your coordinates: 52.5163,13.3777.")
+@json_option
+@with_examples("coopnode shopping-list match shopping.txt", "coopnode shopping-list match saturday --near 47.05,8.30")
+@pass_state
+def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> None:
+    """Find sellers for the items in FILE.
+
+    FILE is a text or CSV file, - for stdin, or the name of a saved list.
+    """
+    response = state.execute(MatchShoppingList(text=_load_list_text(state, file), near=near))
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_table(
+        ("item", "best match", ">quantity", ">cost", "seller", "product"), map(_format_match_row, response.lines)
+    )
+    output.print_line(f"{response.found} of {output.pluralize(len(response.lines), 'item')} found.")
+    if response.note:
+        output.print_note(response.note)
+
+
+@shopping_list.command("plan")
+@click.argument("file")
+@click.option(
+    "--from",
+    "near",
+    default="",
+    help="Start: coordinates such as 52.5163,13.3777, or a town with members. Default: the first shop.",
+)
+@click.option("--to", "end", default="", help="Destination. Default: the start.")
+@click.option("--departure", default="", help="Earliest departure: 2027-03-14T09:30. Default: when the shops are open.")
+@click.option(
+    "--vehicle", type=click.Choice(get_args(VehicleName)), default="car", show_default=True, help="Mode of travel."
+)
+@click.option(
+    "--mode", type=click.Choice(get_args(TripModeName)), default="best", show_default=True, help="What to optimize for."
+)
+@click.option("--max-stops", type=click.IntRange(1, 50), help="Maximum number of stops.")
+@click.option("--max-km", type=click.IntRange(1, 10_000), help="Maximum distance in kilometers.")
+@click.option("--max-minutes", type=click.IntRange(1, 1_440), help="Maximum duration in minutes.")
+@click.option("--budget", help="Maximum cost, including shipping.")
+@click.option("--substitutes", is_flag=True, help="Allow similar products to those that `match` shows.")
+@click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this criterion.")
+@click.option(
+    "--solver-time",
+    "solver_time_s",
+    type=click.IntRange(1, MAX_MEMBER_SOLVER_S),
+    metavar="SECONDS",
+    help="Search this long, then report whether a better plan could exist.",
+)
+@json_option
+@with_examples(
+    "coopnode shopping-list plan shopping.txt --from 47.05,8.30",
+    "coopnode shopping-list plan saturday --from 47.05,8.30 --mode cheapest --max-stops 3",
+    "coopnode shopping-list plan saturday --from 47.05,8.30 --solver-time 60",
+)
+@pass_state
+def plan_route(
+    state: CliContext,
+    file: str,
+    *,
+    near: str,
+    end: str,
+    departure: str,
+    vehicle: VehicleName,
+    mode: TripModeName,
+    max_stops: int | None,
+    max_km: int | None,
+    max_minutes: int | None,
+    budget: str | None,
+    substitutes: bool,
+    criteria: tuple[str, ...],
+    solver_time_s: int | None,
+    as_json: bool,
+) -> None:
+    """Plan a route for the items in FILE, as for `match`."""
+    request = PlanShoppingTrip(
+        text=_load_list_text(state, file),
+        near=near,
+        end=end,
+        departure=departure,
+        vehicle=vehicle,
+        mode=mode,
+        max_stops=max_stops,
+        max_distance_m=None if max_km is None else max_km * 1_000,
+        max_minutes=max_minutes,
+        budget_minor=None if budget is None else _parse_budget(state, budget),
+        substitutes=substitutes,
+        criteria=criteria,
+        solver_time_s=solver_time_s or 0,
+    )
+    response = state.execute(request)
+    if as_json:
+        output.print_json(response)
+        return
+    best_plan, *_others = response.plans
+    print_plan(best_plan)
+    if best_plan.missing:
+        output.print_note("Your own products are excluded.")
+    if optimality := best_plan.optimality:
+        output.print_line(optimality.text)
+        if optimality.status == "no_solver":
+            output.print_note(
+                "To prove optimality, install OR-Tools with `pip install 'coopnode[planner]'` and restart the node."
+            )
+    output.print_line()
+    output.print_table(
+        ("mode", ">cost", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response.plans)
+    )
+    if response.note:
+        output.print_note(response.note)
+
+
+def print_plan(plan: TripPlanSchema) -> None:
+    """Print a shopping trip's pickup stops, its shipments and the items that were not found."""
+    for number, stop in enumerate(plan.stops, 1):
+        arrival = datetime.fromisoformat(stop.arrival)
+        wait = f", after waiting {stop.wait_s // 60} min for it to open" if stop.wait_s >= 60 else ""
+        output.print_line(f"{number}. {stop.member_name}, {arrival:%H:%M}, {stop.distance_m / 1_000:.1f} km{wait}")
+        if stop.address:
+            output.print_line(f"   {', '.join(stop.address.splitlines())}")
+        _print_items(stop.items)
+    for shipment in plan.shipments:
+        output.print_line(
+            f"{shipment.member_name} ships by {shipment.shipping_method or 'delivery'}, {shipment.fee.text}"
+        )
+        _print_items(shipment.items)
+    for item in plan.missing:
+        output.print_line(f"Missing: {item.line}. {item.text}")
+
+
+def _print_items(items: Iterable[TripPurchaseSchema]) -> None:
+    for item in items:
+        replaces = f" (instead of {item.replaces})" if item.replaces else ""
+        output.print_line(f"   {item.quantity_text} {item.title}{replaces}, {item.cost.text}")
+
+
+def _format_plan_row(plan: TripPlanSchema) -> tuple[str, ...]:
+    costs = [price.text for price in (plan.subtotal, plan.shipping) if price and price.minor]
+    return (
+        plan.mode.replace("_", " "),
+        " + ".join(costs),
+        f"{plan.distance_m / 1_000:.1f}",
+        str(plan.duration_s // 60),
+        str(len(plan.stops)),
+        str(len(plan.missing)),
+    )
+
+
+def _format_match_row(line: ListLineSchema) -> tuple[str, ...]:
+    product = min((item for item in line.products if item.is_acceptable), key=_get_cost_sort_key, default=None)
+    if product is None:
+        return line.raw, "not available", "", "", "", ""
+    offer = product.offers[0]
+    more = f" and {product.seller_count - 1} more" if product.seller_count > 1 else ""
+    cost = "" if offer.cost is None else offer.cost.text
+    return line.raw, offer.title, offer.quantity_text, cost, offer.member_name + more, product.number
+
+
+def _get_cost_sort_key(product: ListCandidateSchema) -> tuple[bool, int]:
+    cost = product.offers[0].cost
+    return cost is None, 0 if cost is None else cost.minor
+
+
+def _load_list_text(state: CliContext, file: str) -> str:
+    """Return the text of a file, or else of the saved list with that name."""
+    if file == "-" or Path(file).exists():
+        return _read_list_file(file)
+    if not any(saved.name == file for saved in state.execute(ListShoppingLists()).lists):
+        raise InvalidInputError("No file or saved list is named '{file}'.", file=file)
+    return state.execute(GetShoppingList(file)).text
+
+
+def _read_list_file(file: str) -> str:
+    if Path(file).is_dir():
+        raise InvalidInputError("{file} is a directory, not a file.", file=file)
+    data = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
+    from coopnode.modules.shopping.models import decode_text_file
+
+    return decode_text_file(data)
+
+
+def _parse_budget(state: CliContext, text: str) -> int:
+    from coopnode.common import config
+    from coopnode.common.errors import ParseError
+    from coopnode.common.money import parse_price
+
+    try:
+        price_minor = parse_price(text, config.load_config(state.data_dir.config).currency)
+        if not price_minor:
+            raise ParseError("the budget must be greater than zero: enter an amount or omit --budget")
+        return price_minor
+    except ParseError as error:
+        raise InvalidInputError("{reason:sentence}", reason=error) from error

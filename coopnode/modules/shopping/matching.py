@@ -1,0 +1,443 @@
+"""Matching of shopping list lines against the local catalog, so that no other node learns what is on a list.
+
+Search retrieves candidates by product code or words. Every offer is then checked against the line itself
+(`match_scoring`), the number of packs to buy is computed, and the buyer's product preferences are applied.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+
+from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.catalog.seller_share import share_first_page
+from coopnode.common.schemas import Json
+from coopnode.common.units import BaseUnit
+from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
+from coopnode.modules.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
+from coopnode.modules.shopping.match_scoring import MatchScore, rank_listings, score_listing
+from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
+from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.modules.shopping.parser.parse import parse_line
+from coopnode.modules.shopping.product_text import WordRole, analyze_text
+from coopnode.storage import Transaction
+
+MAX_CANDIDATES = 20
+"""Products retrieved per search."""
+MAX_SEARCHES = 4
+"""Per line."""
+MAX_RECHECKED_PRODUCTS = 3
+"""Products whose other offers are examined if no search result matches a line in full."""
+MAX_PRODUCTS = 8
+"""Products shown to the buyer per line."""
+MAX_CHEAPEST_OFFERS, MAX_NEAREST_OFFERS = 16, 8
+"""Offers considered per product if there are many."""
+_MAX_SURPLUS_RATIO = 3
+"""A product's pack is too large if it forces buying this many times as much as the best-fitting product does."""
+_SIZE_REASONS = {
+    PackSizeSource.UNKNOWN: MatchReason.SIZE_UNKNOWN,
+    PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
+}
+_LEADING_COUNT = re.compile(r"\W*\d+ ?[x×]? ")
+_COUNT_OR_MODEL = re.compile(r"(?<!\S)[xX]\d+\b")
+_QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
+
+
+@dataclass(frozen=True, slots=True)
+class ScoredCandidate:
+    """A search result with its match score."""
+
+    product: ProductHit
+    listing: Json
+    score: MatchScore
+
+
+class ShoppingListMatcher:
+    """Matches shopping list lines against the catalog. Thread-safe; each caller passes its own transaction."""
+
+    def __init__(self, search_service: SearchService) -> None:
+        self._search_service = search_service
+
+    def match_line(
+        self,
+        tx: Transaction,
+        catalog: CatalogReader,
+        line: ShoppingListLine,
+        preference: LinePreference | None = None,
+        filters: SearchQuery | None = None,
+    ) -> LineMatch:
+        """Return the products that match a shopping list line. *filters* may restrict the location and sellers."""
+        preference, filters = preference or LinePreference(), filters or SearchQuery()
+        product_line = recipe_lines.to_product_line(line)
+        readings = recipe_lines.list_readings(product_line)
+        required = food_measures.add_conversions(
+            pack_counts.get_required_amount(product_line), replace(product_line, words=(readings or [""])[0])
+        )
+        candidates = self.find_candidates(tx, catalog, [line.code], filters) if line.code else []
+        if not (candidates := [candidate for candidate in candidates if candidate.score.by_code]):
+            candidates = self.find_candidates(tx, catalog, readings, filters)
+        if (model_line := _read_count_as_model(line, candidates)) is not None:
+            match = self.match_line(tx, catalog, model_line, preference, filters)
+            # Preferences are stored under the words as parsed.
+            return replace(match, line=replace(model_line, words=line.words))
+        scored = [
+            (product, candidate.score)
+            for candidate in candidates
+            if (product := _build_product(required, candidate)) is not None
+        ]
+        products = [
+            self._add_other_offers(tx, catalog, required, readings, product, filters)
+            for product in _shorten(_select_products(product_line, required, scored))
+        ]
+        numbers = {product.number for product in products}
+        for number in preference.only - numbers:  # Chosen under other words, or ranked too low to be retrieved.
+            products.extend(self._load_chosen_product(tx, catalog, required, number, filters))
+        products, is_stale = _apply_preference(sorted(products, key=_is_substitute), preference)
+        return LineMatch(line, required, tuple(products[:MAX_PRODUCTS]), preference, is_stale)
+
+    def find_candidates(
+        self, tx: Transaction, catalog: CatalogReader, readings: Sequence[str], filters: SearchQuery
+    ) -> list[ScoredCandidate]:
+        """Search for the readings of a line until one is matched in full, and return the results, best first."""
+        hits: dict[int, tuple[ProductHit, Json]] = {}
+        candidates: list[ScoredCandidate] = []
+        for text in _list_queries(readings):
+            for product in self._search(tx, text, filters):
+                if product.product_id not in hits and (
+                    listing := catalog.get_listing(product.offer.member_id, product.offer.sku)
+                ):
+                    hits[product.product_id] = product, listing
+            candidates = _rank_hits(readings, list(hits.values()))
+            if candidates and candidates[0].score.is_complete:
+                return candidates
+        # The offer that represents a product in search need not be the one that fits the line.
+        for candidate in candidates[:MAX_RECHECKED_PRODUCTS]:
+            if candidate.product.offer_count > 1:
+                hits[candidate.product.product_id] = self._find_best_offer(tx, catalog, readings, candidate, filters)
+        return _rank_hits(readings, list(hits.values()))
+
+    # Helpers
+
+    def _search(self, tx: Transaction, text: str, filters: SearchQuery) -> Sequence[ProductHit]:
+        # The trailing space disables prefix matching of the last word.
+        query = replace(filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES)
+        result = self._search_service.search(tx, query)
+        if result.is_partial_match:
+            return result.products
+        return (*result.products, *self._search_service.search(tx, replace(query, synonyms_only=True)).products)
+
+    def _find_best_offer(
+        self,
+        tx: Transaction,
+        catalog: CatalogReader,
+        readings: Sequence[str],
+        candidate: ScoredCandidate,
+        filters: SearchQuery,
+    ) -> tuple[ProductHit, Json]:
+        hits = [(candidate.product, candidate.listing)]
+        for offer in self._find_offers(tx, candidate.product.product_id, filters):
+            if listing := catalog.get_listing(offer.member_id, offer.sku):
+                hits.append((replace(candidate.product, offer=offer), listing))
+        return min(hits, key=lambda hit: score_listing(readings, hit[1]).tier)
+
+    def _add_other_offers(
+        self,
+        tx: Transaction,
+        catalog: CatalogReader,
+        required: RequiredAmount,
+        readings: Sequence[str],
+        product: MatchedProduct,
+        filters: SearchQuery,
+    ) -> MatchedProduct:
+        """Return a product with all offers that fit the line, marked as sold out if none is available."""
+        if product.seller_count > 1:
+            measured = required if MatchReason.OTHER_MEASURE not in product.reasons else RequiredAmount(1)
+            offers = _build_offers(catalog, measured, self._find_offers(tx, product.number, filters))
+            fitting = _filter_offers(readings, product, offers)
+            seller_count = product.seller_count - (len(offers) - len(fitting))
+            product = replace(product, offers=fitting or product.offers, seller_count=max(seller_count, 1))
+        if any(offer.is_available for offer in product.offers):
+            return product
+        return replace(product, reasons=(*product.reasons, MatchReason.SOLD_OUT), is_acceptable=False)
+
+    def _load_chosen_product(
+        self, tx: Transaction, catalog: CatalogReader, required: RequiredAmount, number: int, filters: SearchQuery
+    ) -> Iterable[MatchedProduct]:
+        search_offers = self._find_offers(tx, number, filters)
+        offers = _build_offers(catalog, required, search_offers) or _build_offers(
+            catalog, RequiredAmount(1), search_offers
+        )
+        if offers:
+            reasons = () if any(offer.is_available for offer in offers) else (MatchReason.SOLD_OUT,)
+            yield MatchedProduct(number, offers, len(search_offers), 100, reasons)
+
+    def _find_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> Sequence[OfferHit]:
+        """Return a product's offers, limited to the cheapest and nearest if there are many."""
+        by_price = self._search_service.find_offers(
+            tx, number, replace(filters, sort=SearchSort.PRICE), merge_equivalent=False
+        )
+        offers = by_price or self._search_service.find_offers(
+            tx, number, filters, merge_equivalent=False
+        )  # All prices are on request.
+        if len(offers) <= MAX_CHEAPEST_OFFERS + MAX_NEAREST_OFFERS:
+            return offers
+        offers = tuple(share_first_page(offers, MAX_CHEAPEST_OFFERS, lambda offer: offer.member_id))
+        near = sorted(offers[MAX_CHEAPEST_OFFERS:], key=lambda offer: offer.distance_m or 0)
+        return (*offers[:MAX_CHEAPEST_OFFERS], *near[:MAX_NEAREST_OFFERS])
+
+
+def _shorten(products: Sequence[MatchedProduct]) -> list[MatchedProduct]:
+    """Return the products to show for a line. A seller with many makes room for others' that fit the line too."""
+    fitting = [
+        product
+        for product in products[MAX_PRODUCTS:]
+        if product.is_acceptable or MatchReason.GOOD_MATCH in product.reasons
+    ]
+    ranked = [*products[:MAX_PRODUCTS], *fitting]
+    return share_first_page(ranked, MAX_PRODUCTS, lambda product: product.best_offer.listing["member"])[:MAX_PRODUCTS]
+
+
+def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, Json]]) -> list[ScoredCandidate]:
+    ranking = rank_listings(readings, [listing for _, listing in hits])
+    return [ScoredCandidate(*hits[index], score) for index, score in ranking]
+
+
+def _read_count_as_model(line: ShoppingListLine, candidates: Sequence[ScoredCandidate]) -> ShoppingListLine | None:
+    """Return the line with "x13" as a model number if the catalog shows that it is one, and otherwise None.
+
+    "Oat milk x2" is a count and "laptop X13" a model. In upper case, any model of the series is evidence enough.
+    """
+    token = _COUNT_OR_MODEL.search(line.raw)
+    if token is None or token[0] in line.words.split():
+        return None
+    titles = (candidate.listing["title"] for candidate in candidates if candidate.score.is_plausible)
+    models = {model for title in titles for model in _COUNT_OR_MODEL.findall(title) if model.isupper()}
+    if not (token[0].upper() in models or (models and token[0].isupper())):
+        return None
+    rest = parse_line(line.raw[: token.start()] + line.raw[token.end() :])
+    if rest is None:
+        return None
+    return replace(line, words=f"{rest.words} {token[0]}", quantity=rest.quantity, pack_size=rest.pack_size)
+
+
+def _list_queries(readings: Sequence[str]) -> list[str]:
+    """Return the texts to search for: the readings of a line, and then only its head noun.
+
+    The last one finds the product even if search knows none of the line's other words.
+    """
+    queries = [reading.translate(_QUERY_SYNTAX) for reading in readings[: MAX_SEARCHES - 1]]
+    if (
+        readings
+        and (text := analyze_text(readings[0])).head is not None
+        and text.words[text.head].role is WordRole.MAIN
+    ):
+        queries.append(" ".join(text.words[text.head].phrase.words))
+    return list(dict.fromkeys(queries))
+
+
+def _filter_offers(
+    readings: Sequence[str], product: MatchedProduct, offers: Sequence[SellerOffer]
+) -> tuple[SellerOffer, ...]:
+    """Return the offers that fit the line as well as the one by which the product was found.
+
+    Grouping is not trusted here, because a plan must not buy a cheaper offer of something else. An offer with the same
+    barcode may word its title differently, as long as it does not conflict with the line.
+    """
+    matched = product.best_offer.listing
+    if not readings or MatchReason.CODE in product.reasons:
+        return tuple(offers)
+    reference = score_listing(readings, matched)
+    fitting = []
+    for offer in offers:
+        score = score_listing(readings, offer.listing)
+        has_same_gtin = bool(matched.get("gtin")) and offer.listing.get("gtin") == matched["gtin"]
+        if score.fits_as_well_as(reference) or (has_same_gtin and score.is_plausible):
+            fitting.append(offer)
+    return tuple(fitting)
+
+
+def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> MatchedProduct | None:
+    """Build a `MatchedProduct` from a search hit, with only the hit's own offer rather than all sellers' offers."""
+    score, distance_m = candidate.score, candidate.product.offer.distance_m
+    reasons = [_get_reason(score)]
+    offer = _build_offer(candidate.listing, required, distance_m)
+    if offer is None:
+        # Sold by another measure, but one pack may still be useful.
+        offer = _build_offer(candidate.listing, RequiredAmount(1), distance_m)
+        reasons.append(MatchReason.OTHER_MEASURE)
+    if offer is None:
+        return None
+    if offer.pack.size_source in _SIZE_REASONS:
+        reasons.append(_SIZE_REASONS[offer.pack.size_source])
+    return MatchedProduct(
+        candidate.product.product_id,
+        (offer,),
+        candidate.product.offer_count,
+        score.confidence,
+        tuple(reasons),
+        () if score.by_code else score.comparison.missing_words,
+        () if score.by_code else score.comparison.synonyms,
+    )
+
+
+def _is_substitute(product: MatchedProduct) -> bool:
+    return not product.is_acceptable
+
+
+def _build_offers(
+    catalog: CatalogReader, required: RequiredAmount, search_offers: Iterable[OfferHit]
+) -> tuple[SellerOffer, ...]:
+    """Return each seller's offer for a product, available ones first and then by cost."""
+    offers = []
+    for search_offer in search_offers:
+        listing = catalog.get_listing(search_offer.member_id, search_offer.sku)
+        if listing is not None and (offer := _build_offer(listing, required, search_offer.distance_m)) is not None:
+            offers.append(offer)
+    return tuple(sorted(offers, key=_offer_sort_key))
+
+
+def _build_offer(listing: Json, required: RequiredAmount, distance_m: int | None) -> SellerOffer | None:
+    pack = pack_counts.build_pack_option(listing, required)
+    if pack is None:
+        return None
+    quantity, stock_quantity, is_available = pack.get_quantity_needed(required), None, True
+    for stock in listing["stock"]:
+        if stock["quantity_milli"] is not None:
+            stock_quantity = pack.get_packs_in_stock(stock["quantity_milli"])
+        is_available = stock["available"] if stock_quantity is None else stock_quantity >= pack.min_quantity
+    return SellerOffer(listing, pack, quantity, pack.get_cost_minor(quantity), stock_quantity, is_available, distance_m)
+
+
+def _offer_sort_key(offer: SellerOffer) -> tuple[bool, bool, int, int, str, str]:
+    has_enough = offer.is_available and (offer.stock_quantity is None or offer.stock_quantity >= offer.quantity)
+    return (
+        not has_enough,
+        offer.cost_minor is None,
+        offer.cost_minor or 0,
+        offer.distance_m or 0,
+        *_get_listing_id(offer),
+    )
+
+
+def _get_listing_id(offer: SellerOffer) -> tuple[str, str]:
+    return offer.listing["member"], offer.listing["sku"]
+
+
+def _get_reason(score: MatchScore) -> MatchReason:
+    comparison = score.comparison
+    if score.by_code:
+        return MatchReason.CODE
+    if comparison.missing_words:
+        is_unstated = comparison.are_attributes_missing and not comparison.has_conflict
+        return MatchReason.ATTRIBUTE_UNSTATED if is_unstated else MatchReason.MISSING_WORDS
+    if comparison.has_conflict or comparison.is_head_uncertain:
+        return MatchReason.UNCERTAIN
+    return MatchReason.SYNONYM if comparison.synonyms else MatchReason.GOOD_MATCH
+
+
+def _select_products(
+    line: ShoppingListLine, required: RequiredAmount, scored: Sequence[tuple[MatchedProduct, MatchScore]]
+) -> list[MatchedProduct]:
+    """Mark the products that the planner may buy, and put them first. *scored* is sorted best first."""
+    usable = [
+        (product, score)
+        for product, score in scored
+        if score.is_plausible and MatchReason.OTHER_MEASURE not in product.reasons
+    ]
+    equivalent = [item[0] for item in usable if _is_equivalent(item, usable[0])]
+    rejections = _check_pack_sizes(line, required, equivalent)
+    numbers = {product.number for product in equivalent}
+    return [
+        *(replace(product, is_acceptable=True) for product in equivalent if product.number not in rejections),
+        *(
+            replace(product, reasons=(*product.reasons, rejections[product.number]))
+            for product in equivalent
+            if product.number in rejections
+        ),
+        *(product for product, _ in scored if product.number not in numbers),
+    ]
+
+
+def _is_equivalent(candidate: tuple[MatchedProduct, MatchScore], best: tuple[MatchedProduct, MatchScore]) -> bool:
+    """Return whether a product fits as well as the best match, and is of the same kind or in the same category."""
+    (product, score), (best_product, best_score) = candidate, best
+    if score.tier > best_score.tier:
+        return False
+    if score.by_code or product.best_offer.listing.get("category") == best_product.best_offer.listing.get("category"):
+        return True
+    # Sellers name their categories differently.
+    is_same_seller = product.best_offer.listing["member"] == best_product.best_offer.listing["member"]
+    return not is_same_seller and score.comparison.is_same_concept and best_score.comparison.is_same_concept
+
+
+def _check_pack_sizes(
+    line: ShoppingListLine, required: RequiredAmount, products: Sequence[MatchedProduct]
+) -> dict[int, MatchReason]:
+    """Return, by product number, why a product's pack is unsuitable.
+
+    A stated pack size is binding if it is in stock. In "1 cable 2 m" or "2 dumbbells 5 kg" it always is, because the
+    size describes the thing that is counted, and two smaller ones do not replace it.
+    """
+    is_length = required.measure is BaseUnit.METER
+    size = line.pack_size or (line.quantity if is_length else None)
+    available = [product for product in products if product.best_offer.is_available] or products
+    if size is not None and any(pack_counts.has_pack_size(product.best_offer.listing, size) for product in available):
+        return {
+            product.number: MatchReason.OTHER_PACK_SIZE
+            for product in products
+            if not pack_counts.has_pack_size(product.best_offer.listing, size)
+        }
+    is_binding = line.pack_size is not None and (is_length or _is_counted_directly(line))
+    sized = [product for product in products if product.best_offer.pack.size_source is not PackSizeSource.UNKNOWN]
+    comparable = [product for product in sized if product.best_offer.is_available] or sized
+    min_surplus = min((_get_surplus_ratio(required, product) for product in comparable), default=1.0)
+    rejections = {}
+    for product in products:
+        pack = product.best_offer.pack
+        if is_binding and pack.size_source is PackSizeSource.STATED and not pack.bulk_unit_size:
+            rejections[product.number] = MatchReason.OTHER_PACK_SIZE
+        elif _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):
+            rejections[product.number] = MatchReason.PACK_TOO_LARGE
+    return rejections
+
+
+def _is_counted_directly(line: ShoppingListLine) -> bool:
+    """Return whether the product follows its count, unlike in "2 cans tomatoes" or "1 squash, about 1 kg"."""
+    count = _LEADING_COUNT.match(line.raw)
+    return count is not None and ", " not in line.raw and line.raw.startswith(line.words, count.end())
+
+
+def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:
+    """Return the amount bought divided by the amount required, for the product's offer with the least surplus."""
+    return min(offer.quantity * offer.pack.size / required.amount for offer in product.offers)
+
+
+def _apply_preference(
+    products: Sequence[MatchedProduct], preference: LinePreference
+) -> tuple[list[MatchedProduct], bool]:
+    """Mark the products that the buyer chose or excluded for a shopping list line.
+
+    Return the updated products, and a flag that is True if the buyer chose products but none of them is available.
+    """
+    updated = [
+        replace(product, is_acceptable=False, reasons=(*product.reasons, MatchReason.EXCLUDED))
+        if product.number in preference.exclude
+        else product
+        for product in products
+    ]
+    if not preference.only:
+        return updated, False
+    chosen = [
+        product
+        for product in updated
+        if product.number in preference.only and MatchReason.SOLD_OUT not in product.reasons
+    ]
+    if not chosen:
+        return updated, True
+    preferred = [
+        replace(product, is_acceptable=True, reasons=(MatchReason.CHOSEN, *product.reasons)) for product in chosen
+    ]
+    return preferred + [replace(product, is_acceptable=False) for product in updated if product not in chosen], False

@@ -1,0 +1,120 @@
+"""Operations on the member's private shopping lists and saved product preferences."""
+
+from __future__ import annotations
+
+import json
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.shopping import models
+from coopnode.modules.shopping.match_models import LinePreference
+from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.parser import parse
+from coopnode.modules.shopping.rpc_schemas import (
+    GetShoppingList,
+    ListShoppingLists,
+    ProductPreferenceView,
+    RemovedShoppingList,
+    RemoveShoppingList,
+    SavedListCollection,
+    SavedListSummary,
+    SavedListView,
+    SaveShoppingList,
+    SetProductPreference,
+)
+from coopnode.modules.shopping.tables import ShoppingListRow
+from coopnode.storage import Transaction
+
+MAX_LISTS, MAX_NAME_CHARS = 200, 100
+
+
+def save_shopping_list(
+    tx: Transaction, context: NodeContext, request: SaveShoppingList
+) -> tuple[SavedListView, PostCommit]:
+    """Save a shopping list, replacing any with the same name."""
+    name = " ".join(request.name.split())
+    if not 1 <= len(name) <= MAX_NAME_CHARS:
+        raise InvalidInputError("The list name must have 1 to {limit} characters.", limit=MAX_NAME_CHARS)
+    shopping_list = models.decode_list_link(request.encoded) if request.encoded else ShoppingList(request.text)
+    if not shopping_list.parse_lines():
+        raise InvalidInputError("The list is empty.")
+    if tx.shopping.get_list(name) is None and len(tx.shopping.list_all()) >= MAX_LISTS:
+        raise InvalidInputError("You have reached the limit of {limit} lists. Remove one first.", limit=MAX_LISTS)
+    row = ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms())
+    tx.shopping.save_list(row)
+    return _build_list_view(row, shopping_list), PostCommit()
+
+
+def remove_shopping_list(
+    tx: Transaction, context: NodeContext, request: RemoveShoppingList
+) -> tuple[RemovedShoppingList, PostCommit]:
+    """Delete a saved shopping list."""
+    if not tx.shopping.delete_list(request.name):
+        raise _list_not_found(request.name)
+    return RemovedShoppingList(request.name), PostCommit()
+
+
+def list_shopping_lists(tx: Transaction, context: NodeContext, request: ListShoppingLists) -> SavedListCollection:
+    """Return all saved shopping lists."""
+    return SavedListCollection(
+        [SavedListSummary(row.name, row.encoded, row.updated_at_ms) for row in tx.shopping.list_all()]
+    )
+
+
+def get_shopping_list(tx: Transaction, context: NodeContext, request: GetShoppingList) -> SavedListView:
+    """Return a saved shopping list with its lines."""
+    row = tx.shopping.get_list(request.name)
+    if row is None:
+        raise _list_not_found(request.name)
+    return _build_list_view(row, models.decode_list_link(row.encoded))
+
+
+def set_product_preference(
+    tx: Transaction, context: NodeContext, request: SetProductPreference
+) -> tuple[ProductPreferenceView, PostCommit]:
+    """Save or clear which products to use or avoid for a shopping list item."""
+    line = parse.parse_line(request.line)
+    if line is None:
+        raise InvalidInputError("Enter the item that this preference applies to, such as flour.")
+    key, preference = models.get_line_key(line), LinePreference(frozenset(request.only), frozenset(request.exclude))
+    save_preferences(tx, ShoppingList(request.line).with_preference(line, preference), [key])
+    return ProductPreferenceView(key, sorted(preference.only), sorted(preference.exclude)), PostCommit()
+
+
+def load_preferences(tx: Transaction) -> dict[str, LinePreference]:
+    """Return the saved product preferences, keyed by shopping list line (see `models.get_line_key`)."""
+    return models.deserialize_preferences(
+        {key: json.loads(preference) for key, preference in tx.shopping.get_preferences().items()}
+    )
+
+
+def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[str]) -> None:
+    """Remember a shopping list's product preferences for the lines in *keys*, for use in later lists.
+
+    If such a line has no preference, the one saved earlier is deleted.
+    """
+    packed = models.serialize_preferences(shopping_list.preferences)
+    for key in keys:
+        tx.shopping.save_preference(key, json.dumps(packed[key]) if key in packed else "")
+
+
+def _build_list_view(row: ShoppingListRow, shopping_list: ShoppingList) -> SavedListView:
+    lines = [line.raw for line in shopping_list.parse_lines()]
+    return SavedListView(row.name, row.encoded, row.updated_at_ms, shopping_list.text, lines)
+
+
+def _list_not_found(name: str) -> NotFoundError:
+    return NotFoundError(
+        "List '{name}' does not exist. Run `coopnode shopping-list list` to see your lists.", name=name
+    )
+
+
+OPERATIONS = (
+    mutation(SaveShoppingList, save_shopping_list),
+    mutation(RemoveShoppingList, remove_shopping_list),
+    query(ListShoppingLists, list_shopping_lists),
+    query(GetShoppingList, get_shopping_list),
+    mutation(SetProductPreference, set_product_preference),
+)

@@ -1,0 +1,298 @@
+"""Calculation of how many packs (units of sale) of a listing cover a shopping list line, and what they cost.
+
+The line determines the unit (grams, milliliters, pieces or packs), and each listing's pack size is converted to it
+using integer arithmetic. Another measure, such as volume instead of weight, is converted only by an estimate.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+from coopnode.catalog import unit_prices
+from coopnode.catalog.search import tokenizer
+from coopnode.catalog.unit_prices import to_piece_price
+from coopnode.common import units
+from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
+from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
+from coopnode.modules.shopping.parser.quantities import parse_numeral
+
+_MICRO_PER_MILLI = 1_000
+_MICRO_PER_PIECE = 1_000_000
+_MULTIPACK = re.compile(r"(\d{1,3}) ?x ?(\d+(?:[.,]\d{1,3})?) ?(?:kg|gr?|[cm]?l|lit(?:re|er))\b")
+_TITLE_AMOUNT = re.compile(r"(?<![\w.,/])(\d+(?:[.,/]\d+)?) ?(fl oz|[^\W\d_]+)\b")
+_TITLE_UNITS = frozenset({"KGM", "GRM", "LBR", "ONZ", "LTR", "CLT", "MLT", "PTI", "QTI", "GLI", "OZA", "MTR", "FOT"})
+_PIECES = re.compile(
+    r"\b(?:box|pack|packet|bag|set|carton|lot|boite|paquet|packung|beutel|dose|net|filet"
+    r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
+    r"|\b(\d{1,5}) ?(?:pcs|pc|count|ct|stuck|stk|pack|pk|er pack|er packung|pieces?)\b"
+)
+"""Matches a piece count in a normalized title: "box of 50", "100 pcs", "10er-Pack", "6-pack"."""
+_TRAILING_COUNT = re.compile(r"[^\W\d_]{3},? (?:[x×] ?|X )(\d{1,3})$")
+"""Matches the count in "Œufs x6", but not the model number in "Laptop X13"."""
+_COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
+"""Matches a count with its unit in a normalized title: "9 rolls", "500 sheets", "3 paar"."""
+_NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
+_CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
+"""Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
+_PAIR, _SHEET = "PR", "XST"
+_MIN_SUFFIX_CHARS = 3
+"""Shorter words are not looked for inside compounds."""
+_BULK_SHEETS = 50
+"""This many sheets are never bought singly."""
+_SET = re.compile(r"\b(?:sets?|kit|satz|garnitur|jeu)\b")
+"""A set of six screwdrivers counts as one piece."""
+
+
+class PackSizeSource(StrEnum):
+    """How a pack's size was determined."""
+
+    STATED = "said"
+    """From a field or the title of the listing."""
+    GROSS_WEIGHT = "weighed"
+    """Approximated by the weight with packaging."""
+    ESTIMATED = "estimated"
+    """Converted from another measure by a typical density or piece weight."""
+    UNKNOWN = "not"
+    """One pack is assumed to cover the line."""
+
+
+@dataclass(frozen=True, slots=True)
+class RequiredAmount:
+    """The amount that a shopping list line asks for."""
+
+    amount: int
+    """In thousandths of the measure, in pieces, or in packs if there is no measure. At least 1."""
+    measure: BaseUnit | None = None
+    """None means packs of any size."""
+    unit: str = ""
+    """Unit code for things that come several to a pack, such as rolls, sheets, bottles or pairs.
+
+    For pieces, the package word that ends the name, such as bags in "tea bags".
+    """
+    density_g_per_l: int = 0
+    """For converting between weight and volume. 0 if unknown."""
+    piece_weight_g: int = 0
+    """For converting pieces to weight. 0 if unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class PackPriceTier:
+    """The price per pack from a minimum quantity on."""
+
+    min_quantity: int
+    price_minor: int
+
+
+@dataclass(frozen=True, slots=True)
+class PackOption:
+    """One pack (unit of sale) of a listing, with its size converted to the unit of a shopping list line."""
+
+    size: int
+    """In the unit of `RequiredAmount.amount`."""
+    size_source: PackSizeSource
+    price_tiers: tuple[PackPriceTier, ...] = ()
+    """By ascending quantity. Empty if the price is on request."""
+    min_quantity: int = 1
+    """The seller's minimum order quantity."""
+    bulk_unit_size: int = 0
+    """For goods weighed or cut to order, the size of the seller's unit; the pack is then the whole required amount. 0
+    for fixed packs.
+    """
+
+    def get_quantity_needed(self, required: RequiredAmount) -> int:
+        """Return the number of packs that covers the required amount, but at least the minimum order quantity."""
+        return max(-(-required.amount // self.size), self.min_quantity)
+
+    def get_cost_minor(self, quantity: int) -> int | None:
+        """Return the cost of a number of packs, or None if the price is on request."""
+        price = next((tier.price_minor for tier in reversed(self.price_tiers) if tier.min_quantity <= quantity), None)
+        return None if price is None else price * quantity
+
+    def get_packs_in_stock(self, quantity_milli: int) -> int:
+        """Convert a stock quantity to a number of packs."""
+        if self.bulk_unit_size:
+            return int(quantity_milli * self.bulk_unit_size >= self.size * 1_000)
+        return quantity_milli // 1_000
+
+
+def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
+    """Return the unit and amount that a shopping list line asks for."""
+    if line.quantity is None:
+        return RequiredAmount(1)
+    parsed = _to_amount(line.quantity)
+    if parsed is None or line.quantity.unit == _PAIR:  # Bottles or boxes: one pack each, unless a pack holds several.
+        return RequiredAmount(max(-(-line.quantity.milli // 1_000), 1), unit=line.quantity.unit)
+    measure, micro = parsed
+    if measure is BaseUnit.PIECE:
+        return RequiredAmount(max(-(-micro // _MICRO_PER_PIECE), 1), measure, _get_package_suffix_unit(line.words))
+    return RequiredAmount(max(micro // _MICRO_PER_MILLI, 1), measure)
+
+
+def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> PackOption | None:
+    """Return a listing's pack size and prices in the unit that a shopping list line asks for.
+
+    Return None if the units are incompatible, such as volume and weight.
+    """
+    min_quantity, tiers = listing.get("min_quantity", 1), _get_price_tiers(listing)
+    if required.measure is None:
+        return _build_counted_pack(listing, required, tiers, min_quantity)
+    contents = unit_prices.get_listing_amount(listing)
+    if required.measure is BaseUnit.PIECE:
+        pieces, weight = _count_pieces(listing, contents, required), _get_contents(listing)
+        if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
+            pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
+            return PackOption(pieces, PackSizeSource.ESTIMATED, tiers, min_quantity)
+        return PackOption(pieces, PackSizeSource.STATED, tiers, min_quantity)
+    if contents is not None and contents[0] is required.measure and "pack_milli" not in listing:
+        return _build_bulk_pack(contents, required, tiers, min_quantity)
+    contents = _get_contents(listing)
+    if contents is not None and contents[0] is not BaseUnit.PIECE:
+        size = -(-contents[1] // _MICRO_PER_MILLI)  # Rounded up, so that two packs of 1 lb cover 2 lb.
+        if contents[0] is required.measure:
+            return PackOption(max(size, 1), PackSizeSource.STATED, tiers, min_quantity)
+        density = required.density_g_per_l
+        if not density or {contents[0], required.measure} != {BaseUnit.KILOGRAM, BaseUnit.LITER}:
+            return None
+        size = size * density // 1_000 if contents[0] is BaseUnit.LITER else size * 1_000 // density
+        return PackOption(max(size, 1), PackSizeSource.ESTIMATED, tiers, min_quantity)
+    if required.measure is BaseUnit.KILOGRAM and listing.get("weight_g"):
+        return PackOption(listing["weight_g"], PackSizeSource.GROSS_WEIGHT, tiers, min_quantity)
+    return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
+
+
+def has_pack_size(listing: Mapping[str, Any], size: LineQuantity) -> bool:
+    """Return whether a listing's pack has exactly the given size."""
+    expected = _to_amount(size)
+    return expected is not None and expected == _get_contents(listing)
+
+
+def _get_contents(listing: Mapping[str, Any]) -> BaseAmount | None:
+    """Return what one pack holds, preferring a measure in the title to a count of pieces."""
+    contents = unit_prices.get_listing_amount(listing)
+    if contents is None or contents[0] is BaseUnit.PIECE:
+        return _parse_title_amount(listing["title"]) or contents
+    return contents
+
+
+def _to_amount(quantity: LineQuantity) -> BaseAmount | None:
+    unit = UNITS_BY_CODE.get(quantity.unit)
+    return None if unit is None else unit.to_base_amount(quantity.milli)
+
+
+def _get_price_tiers(listing: Mapping[str, Any]) -> tuple[PackPriceTier, ...]:
+    if listing["price"] is None:
+        return ()
+    return (
+        PackPriceTier(1, to_piece_price(listing["price"]["minor"], listing)),
+        *(
+            PackPriceTier(quantity, to_piece_price(minor, listing))
+            for quantity, minor in listing.get("price_tiers", ())
+        ),
+    )
+
+
+def _build_bulk_pack(
+    contents: BaseAmount, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
+) -> PackOption:
+    """For goods weighed or cut to order, return a single pack that holds exactly the required amount."""
+    unit_size = max(contents[1] // _MICRO_PER_MILLI, 1)
+    amount = max(required.amount, min_quantity * unit_size)
+    price = next((tier.price_minor for tier in reversed(tiers) if tier.min_quantity * unit_size <= amount), None)
+    priced = () if price is None else (PackPriceTier(1, -(-price * amount // unit_size)),)
+    return PackOption(amount, PackSizeSource.STATED, priced, bulk_unit_size=unit_size)
+
+
+def _build_counted_pack(
+    listing: Mapping[str, Any], required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
+) -> PackOption:
+    """Return a listing's pack size for goods counted in rolls, sheets, bottles or pairs. The default size is one."""
+    if not required.unit:
+        return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
+    if listing.get("unit") == required.unit and listing.get("pack_milli", 0) >= 1_000:
+        return PackOption(listing["pack_milli"] // 1_000, PackSizeSource.STATED, tiers, min_quantity)
+    title = _normalize_title(listing["title"])
+    for number, word in _COUNTED.findall(title):
+        named_unit = units.find_unit(word)
+        if named_unit is not None and named_unit.unit.code == required.unit and int(number):
+            return PackOption(int(number) * named_unit.multiplier, PackSizeSource.STATED, tiers, min_quantity)
+    multipack = _MULTIPACK.search(title) if required.unit in _CONTAINER_UNITS else None
+    if multipack and int(multipack[1]):
+        return PackOption(int(multipack[1]), PackSizeSource.STATED, tiers, min_quantity)
+    pieces = (
+        _count_pieces(listing, unit_prices.get_listing_amount(listing), required)
+        if required.unit in (_PAIR, _SHEET)
+        else 1
+    )
+    if pieces > 1:
+        return PackOption(
+            max(pieces // 2, 1) if required.unit == _PAIR else pieces, PackSizeSource.STATED, tiers, min_quantity
+        )
+    if required.unit == _SHEET and (required.amount >= _BULK_SHEETS or _is_sold_by_weight(listing)):
+        return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
+    return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
+
+
+def _is_sold_by_weight(listing: Mapping[str, Any]) -> bool:
+    contents = _get_contents(listing)
+    return contents is not None and contents[0] is BaseUnit.KILOGRAM
+
+
+def _get_package_suffix_unit(name: str) -> str:
+    """Return the code of the package word that ends a name ("tea bags", "Teebeutel"), or ""."""
+    last = _normalize_title(name).rpartition(" ")[2]
+    for start in (0, *range(_MIN_SUFFIX_CHARS, len(last) - _MIN_SUFFIX_CHARS + 1)):
+        named_unit = units.find_unit(last[start:])
+        if named_unit is not None and named_unit.unit.base_unit is None:
+            return named_unit.unit.code
+    return ""
+
+
+def _count_pieces(listing: Mapping[str, Any], contents: BaseAmount | None, required: RequiredAmount) -> int:
+    """Return the number of pieces in a pack. A loaf or a bag of flour is one piece."""
+    if contents is not None and contents[0] is BaseUnit.PIECE and contents[1] != _MICRO_PER_PIECE:
+        return max(contents[1] // _MICRO_PER_PIECE, 1)
+    title = _normalize_title(listing["title"])
+    if _SET.search(title):
+        return 1
+    if match := _PIECES.search(title):
+        return max(int(match[1] or match[2]), 1)
+    if match := _TRAILING_COUNT.search(listing["title"].lower() if listing["title"].isupper() else listing["title"]):
+        return max(int(match[1]), 1)
+    if multipack := _MULTIPACK.search(title):  # "yoghurt, 4 x 125 g"
+        return max(int(multipack[1]), 1)
+    for number, word in _COUNTED.findall(title):  # "tea, 20 bags"
+        named_unit = units.find_unit(word)
+        if named_unit is None or named_unit.unit.base_unit is not None or not int(number):
+            continue
+        # Two notebooks of 80 sheets are two items, as are two boxes of 20 tea bags.
+        if named_unit.unit.code == required.unit or (named_unit.unit.is_package and int(number) <= required.amount):
+            return int(number)
+    return 1
+
+
+def _parse_title_amount(title: str) -> BaseAmount | None:
+    """Return the total weight or volume in a title ("2,5 kg", "6 x 0.5 l"), or else its only length in meters."""
+    plain = _normalize_title(title)
+    amounts = [
+        amount
+        for number, word in _TITLE_AMOUNT.findall(plain)
+        if (named_unit := units.find_unit(word)) is not None
+        and named_unit.unit.code in _TITLE_UNITS
+        and named_unit.multiplier == 1
+        and (numeral := parse_numeral(number)) is not None
+        and (amount := named_unit.unit.to_base_amount(round(1_000 * numeral[named_unit.unit.micro >= 1_000_000])))
+    ]
+    contents = [amount for amount in amounts if amount[0] is not BaseUnit.METER]
+    amount = contents[-1] if contents else amounts[0] if len(amounts) == 1 else None
+    multipack = _MULTIPACK.search(plain)
+    return (
+        (amount[0], amount[1] * int(multipack[1])) if amount is not None and multipack and int(multipack[1]) else amount
+    )
+
+
+def _normalize_title(title: str) -> str:
+    return _NUMBER_BOUNDARY.sub(" ", tokenizer.fold_text(title)).replace("-", " ")

@@ -1,0 +1,1 @@
+"""Restocking: low stock as a shopping list."""

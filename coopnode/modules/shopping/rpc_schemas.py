@@ -1,0 +1,160 @@
+"""Requests and results of the RPC operations on shopping lists and requests for quotation (RFQs)."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import RfqSchema
+from coopnode.common.rpc import RpcRequest
+from coopnode.modules.shopping.schemas import (
+    ListMatchResponse,
+    MaxBudgetMinor,
+    MaxDistanceM,
+    MaxMinutes,
+    MaxStops,
+    TripModeName,
+    TripPlanResponse,
+    VehicleName,
+)
+
+MAX_MEMBER_SOLVER_S = 3_600
+"""The node's own member may use more solver time than callers of the public API."""
+
+
+class SavedListSummary(Struct):
+    """A saved shopping list."""
+
+    name: str
+    encoded: str
+    """The list and its product preferences, encoded as in a share link."""
+    updated_at_ms: int
+
+
+class SavedListCollection(Struct):
+    """All saved shopping lists, most recently updated first."""
+
+    lists: list[SavedListSummary]
+
+
+class SavedListView(SavedListSummary):
+    """A saved shopping list with its contents."""
+
+    text: str
+    lines: list[str]
+
+
+class RemovedShoppingList(Struct):
+    """The name of a deleted list."""
+
+    name: str
+
+
+class ProductPreferenceView(Struct):
+    """The products to use or avoid for a shopping list item, by product number."""
+
+    key: str
+    """The item's GTIN or normalized words."""
+    only: list[int]
+    exclude: list[int]
+
+
+class PostedRfq(PublishResult):
+    """The record key and title of a new RFQ."""
+
+    key: str
+    title: str
+
+
+class OpenRfqList(Struct):
+    """All members' open requests for quotation (RFQs), newest first."""
+
+    rfqs: list[RfqSchema]
+
+
+class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
+    """Save a named shopping list, given as plain text or in the link encoding that includes product preferences."""
+
+    name: str
+    text: str = ""
+    encoded: str = ""
+
+
+class RemoveShoppingList(RpcRequest[RemovedShoppingList], tag="shopping_list.remove"):
+    """Delete a saved shopping list."""
+
+    name: str
+
+
+class ListShoppingLists(RpcRequest[SavedListCollection], tag="shopping_list.list"):
+    """Return all saved shopping lists."""
+
+
+class GetShoppingList(RpcRequest[SavedListView], tag="shopping_list.show"):
+    """Return one saved shopping list."""
+
+    name: str
+
+
+class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list.set_preference"):
+    """Save which products to use or avoid for an item on any shopping list. Giving none clears the preference."""
+
+    line: str
+    only: tuple[int, ...] = ()
+    exclude: tuple[int, ...] = ()
+
+
+class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"):
+    """Match a shopping list against the other members' products. Needs a running node."""
+
+    text: str
+    near: str = ""
+    """Coordinates, or a town with members."""
+
+
+class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
+    """Plan a trip as `TripPlanRequest` does, but `near` and `end` may also be towns. Needs a running node."""
+
+    is_long_running = True
+
+    text: str
+    near: str = ""
+    end: str = ""
+    departure: str = ""
+    vehicle: VehicleName = "car"
+    mode: TripModeName = "best"
+    max_stops: MaxStops | None = None
+    max_distance_m: MaxDistanceM | None = None
+    max_minutes: MaxMinutes | None = None
+    budget_minor: MaxBudgetMinor | None = None
+    substitutes: bool = False
+    criteria: tuple[str, ...] = ()
+    solver_time_s: Annotated[int, Meta(ge=0, le=MAX_MEMBER_SOLVER_S)] = 0
+
+
+class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
+    """Publish a request for quotation (RFQ), or a post that asks for help or offers help."""
+
+    item: str
+    """Written as a shopping list line, such as "200 kg rye"."""
+    description: str = ""
+    days: int = 30
+    purpose: str = ""
+    location: str = ""
+    budget: str = ""
+    """An amount with its currency, such as "1200 EUR"."""
+    kind: str = ""
+    """Either "help" to ask for help, "offer" to offer it, or empty for goods and services."""
+
+
+class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
+    """Withdraw a request for quotation (RFQ)."""
+
+    rfq: str
+    """Its key or title."""
+
+
+class ListRfqs(RpcRequest[OpenRfqList], tag="rfq.list"):
+    """Return all members' open requests for quotation (RFQs)."""

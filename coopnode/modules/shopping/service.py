@@ -1,0 +1,183 @@
+"""Shopping list matching and trip planning for the web pages, API and CLI.
+
+Lists are never stored, logged or forwarded. A list is searched a few lines at a time so that it does not delay other
+searches. Planning runs in a separate process.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+
+from coopnode.catalog import shipping_terms
+from coopnode.catalog.models import SearchLocation, SearchQuery
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import NodeError
+from coopnode.modules.shopping.match_models import LineMatch
+from coopnode.modules.shopping.matching import ShoppingListMatcher
+from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.optimality import assess_optimality
+from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.modules.shopping.planner.cp_sat import is_solver_available
+from coopnode.modules.shopping.planner.plan import PurchasePlan
+from coopnode.modules.shopping.planner.problem import PlanningMode, PurchaserProblem
+from coopnode.modules.shopping.planner.worker import PlannerClient, PlanRequest
+from coopnode.modules.shopping.problem_builder import TripOptions, TripProblem, TripSeller, build_trip_problem
+from coopnode.modules.shopping.road_routing import add_road_distances
+from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, build_shopping_trip
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.discounts.pricing import open_catalog
+from coopnode.common import opening_hours
+from coopnode.storage import Transaction
+
+_BATCH_SIZE = 5
+"""Lines matched per batch; a batch takes tens of milliseconds."""
+MAX_QUEUED_LISTS = 20
+"""Each list takes up to two seconds of CPU time. Further requests get a 503."""
+MAX_CONCURRENT_SOLVERS = 2
+"""Concurrent exact solver runs. Each occupies a core for the requested time."""
+SELECTED_MODE_BUDGET_MS, OTHER_MODE_BUDGET_MS = 250, 60
+"""Planning time for the requested mode and for each alternative mode."""
+
+
+class ShoppingService:
+    """Matches shopping lists and plans trips."""
+
+    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+        self._node = node
+        self._cache = cache
+        self._reader_slot = asyncio.Semaphore(1)  # leaves one of the two reader threads free for other requests
+        self._planner = PlannerClient()
+        self._solvers: set[PlannerClient] = set()
+        self._warmup_task: asyncio.Task[None] | None = None
+        self._queued = 0
+
+    async def match_list(
+        self, shopping_list: ShoppingList, query: SearchQuery, *, customer_id: bytes | None = None
+    ) -> list[LineMatch]:
+        """Return the offers that match each line of a shopping list, at the prices of a customer if one is given.
+
+        Raises InvalidInputError if the list is too long and NodeError if too many lists are queued.
+        """
+        lines = await asyncio.to_thread(shopping_list.parse_lines)
+        if self._queued >= MAX_QUEUED_LISTS:
+            raise NodeError(
+                "Too many shopping lists are being processed. Try again in a moment.", status=503, code="busy"
+            )
+        if self._warmup_task is None or self._warmup_task.done():
+            self._warmup_task = asyncio.create_task(self._planner.warm_up())  # a planning request usually follows
+        matches: list[LineMatch] = []
+        self._queued += 1
+        try:
+            for start in range(0, len(lines), _BATCH_SIZE):
+                async with self._reader_slot:
+                    matches += await self._node.read(
+                        self._match_batch, shopping_list, lines[start : start + _BATCH_SIZE], query, customer_id
+                    )
+        finally:
+            self._queued -= 1
+        return matches
+
+    async def plan_trip(
+        self, matches: Sequence[LineMatch], trip: TripOptions, mode: PlanningMode, solver_time_s: int = 0
+    ) -> Mapping[PlanningMode, ShoppingTrip]:
+        """Return one shopping trip plan per optimization goal. The goal `mode` gets the most computing time.
+
+        With `solver_time_s`, an exact solver also works on `mode` for that long and reports how far from optimal the
+        plan may be. Raises NodeError if too many solvers are running.
+        """
+        trip_problem = await self._node.read(self._build_trip_problem, matches, trip)
+        if server := self._node.context.config.routing_server_url:
+            trip_problem = await add_road_distances(trip_problem, server)
+        requests = [
+            PlanRequest(candidate, SELECTED_MODE_BUDGET_MS if candidate is mode else OTHER_MODE_BUDGET_MS)
+            for candidate in PlanningMode
+        ]
+        plans = {
+            plan.mode: build_shopping_trip(trip_problem, plan)
+            for plan in await self._planner.plan(trip_problem.problem, requests)
+        }
+        if solver_time_s:
+            plan = await self._solve_exactly(trip_problem.problem, mode, solver_time_s)
+            plans[mode] = build_shopping_trip(
+                trip_problem, plan, assess_optimality(trip_problem, plan, has_solver=is_solver_available())
+            )
+        return plans
+
+    async def close(self, _: object = None) -> None:
+        """Stop the processes that plan shopping trips."""
+        if self._warmup_task is not None:
+            await asyncio.gather(self._warmup_task, return_exceptions=True)
+        await asyncio.gather(*(planner.close() for planner in (self._planner, *self._solvers)))
+
+    async def _solve_exactly(self, problem: PurchaserProblem, mode: PlanningMode, solver_time_s: int) -> PurchasePlan:
+        """Plan a shopping trip with the exact solver, which also bounds how far from optimal the plan is.
+
+        Uses a dedicated process so that other plans are not delayed.
+        """
+        if len(self._solvers) >= MAX_CONCURRENT_SOLVERS:
+            raise NodeError("Too many routes are being optimized. Try again in a moment.", status=503, code="busy")
+        solver = PlannerClient()
+        self._solvers.add(solver)
+        try:
+            (plan,) = await solver.plan(problem, [PlanRequest(mode, solver_time_ms=1_000 * solver_time_s)])
+        finally:
+            await solver.close()
+            self._solvers.discard(solver)
+        return plan
+
+    def _match_batch(
+        self,
+        tx: Transaction,
+        shopping_list: ShoppingList,
+        lines: Sequence[ShoppingListLine],
+        query: SearchQuery,
+        customer_id: bytes | None,
+    ) -> list[LineMatch]:
+        catalog = open_catalog(tx, self._node.context, self._cache, customer_id)
+        return [
+            self._matcher.match_line(tx, catalog, line, shopping_list.get_preference(line), query) for line in lines
+        ]
+
+    def _build_trip_problem(self, tx: Transaction, matches: Sequence[LineMatch], trip: TripOptions) -> TripProblem:
+        catalog = CatalogReader(tx, self._node.context, self._cache)
+        sellers: dict[str, TripSeller] = {}
+
+        def get_seller(member: str) -> TripSeller:
+            if member not in sellers:
+                sellers[member] = _load_seller(tx, catalog, member)
+            return sellers[member]
+
+        members = (
+            offer.listing["member"]
+            for match in matches
+            for product in match.acceptable_products
+            for offer in product.offers
+        )
+        places = (place for member in members if (place := get_seller(member).place) is not None)
+        origin = trip.start or trip.end or next(places, SearchLocation(0, 0))
+        return build_trip_problem(
+            matches, get_seller, trip, opening_hours.get_local_time(self._node.context.env.now_ms(), origin)
+        )
+
+    @cached_property
+    def _matcher(self) -> ShoppingListMatcher:
+        return ShoppingListMatcher(SearchService(self._node.indexer, self._node.context))
+
+
+def _load_seller(tx: Transaction, catalog: CatalogReader, member: str) -> TripSeller:
+    member_id = bytes.fromhex(member)
+    details = catalog.get_member(member_id)
+    profile = details["profile"]
+    place = profile.get("place")
+    return TripSeller(
+        member,
+        details["name"],
+        None if place is None else SearchLocation(place["lat_e7"], place["lon_e7"]),
+        profile.get("opening_hours", ""),
+        profile.get("country", ""),
+        shipping_terms.list_shipping_terms(tx, member_id),
+        profile.get("address", ""),
+    )

@@ -1,0 +1,171 @@
+"""Shopping list pages for guests and members: enter a list, view matches and choose products.
+
+Lists are not stored. All state is encoded in a form field and round-trips through the browser, so no login is needed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from aiohttp import web
+
+from coopnode.accounts.permissions import Permission
+from coopnode.catalog.models import SearchQuery
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
+from coopnode.common.schemas import Json
+from coopnode.modules.shopping import models as shopping_models
+from coopnode.modules.shopping import operations as shopping_operations
+from coopnode.modules.shopping.match_models import LineMatch, LinePreference
+from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.service import ShoppingService
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, get_flash_message
+from coopnode.web.api import catalog as catalog_api
+from coopnode.web.middleware import csrf
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
+from coopnode.web.services import listing_lookup
+from coopnode.web.services.customers import find_customer_id
+
+PATH = "/list"
+RFQS_PER_PAGE = 50
+MultiForm = Mapping[str, Sequence[str]]
+"""Form values by field name. An uploaded file is represented by its text."""
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> list[web.RouteDef]:
+    """Return the shopping list page routes."""
+    auth = AdminAuth(node, cache)
+
+    async def show_list_form(request: web.Request) -> web.Response:
+        """Show the shopping list form. A script prefills it when a shared link is opened."""
+        return await render_page(
+            node,
+            cache,
+            request,
+            "shop/shopping_list.html",
+            lambda *_unused: {"text": "", "error_message": "", "shared_link_action": PATH},
+        )
+
+    async def show_matches(request: web.Request) -> web.Response:
+        """Show the offers that match a shopping list.
+
+        The form supplies the list as `text`, as a `file`, or as an encoded `list` that includes the buyer's product
+        choices.
+        """
+        form: MultiForm = {}
+        try:
+            form = await read_multi_form(request)
+            shopping_list = await apply_saved_preferences(request, form, await asyncio.to_thread(parse_list_form, form))
+            buyer_id = await auth.get_buyer_id(request)
+            matches = await shopping.match_list(
+                shopping_list, SearchQuery(excluded_seller=buyer_id), customer_id=await find_customer_id(node, request)
+            )
+        except NodeError as error:
+            error_message, text = translate_message(error), _get_text(form, "text")
+            return await render_page(
+                node,
+                cache,
+                request,
+                "shop/shopping_list.html",
+                lambda *_unused: {"text": text, "error_message": error_message, "shared_link_action": PATH},
+                status=400,
+            )
+
+        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "shopping_list": shopping_list,
+                "encoded_list": shopping_models.encode_list_link(shopping_list),
+                "matches": matches,
+                "found": sum(bool(match.acceptable_products) for match in matches),
+                "totals": _sum_cheapest_offers(matches),
+                "coverage": catalog.get_coverage(),
+                "note": listing_lookup.get_outage_note(node),
+            }
+
+        return await render_page(node, cache, request, "shop/list_matches.html", build)
+
+    async def apply_saved_preferences(
+        request: web.Request, form: MultiForm, shopping_list: ShoppingList
+    ) -> ShoppingList:
+        """Save a logged-in member's product choices for a shopping list, and add the choices they saved earlier.
+
+        A guest's list is returned unchanged, because guests' choices are never stored.
+        """
+        if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
+            return shopping_list
+        keys = {shopping_models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)}
+        if any(name.startswith("shown") for name in form):
+            await node.write(shopping_operations.save_preferences, shopping_list, sorted(keys))
+        saved = {
+            key: preference
+            for key, preference in (await node.read(shopping_operations.load_preferences)).items()
+            if key in keys
+        }
+        return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
+
+    async def show_rfqs(request: web.Request) -> web.Response:
+        """Show the members' open requests for quotation."""
+        offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            rfq_page = catalog_api.get_rfq_page(node, tx, catalog, RFQS_PER_PAGE, offset, help_last=True)
+            return rfq_page | {"done": get_flash_message(request.query.get("done", ""))}
+
+        return await render_page(node, cache, request, "admin/rfqs.html", build)
+
+    return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.get("/rfqs", show_rfqs)]
+
+
+async def read_multi_form(request: web.Request) -> MultiForm:
+    """Read the posted form. Raises InvalidInputError if an uploaded file is not text."""
+    form = await read_posted_form(request)
+    return form.texts | {
+        name: [shopping_models.decode_text_file(files[-1].file.read())] for name, files in form.files.items()
+    }
+
+
+def parse_list_form(form: MultiForm) -> ShoppingList:
+    """Parse a shopping list and the product choices made on the previous page. Raises InvalidInputError."""
+    link, text = _get_text(form, "list"), _get_text(form, "text")
+    shopping_list = shopping_models.decode_list_link(link) if link else ShoppingList()
+    if "text" in form:
+        shopping_list = replace(shopping_list, text=text)
+    if "file" in form:
+        shopping_list = replace(shopping_list, text=_get_text(form, "file"))
+    if not shopping_list.text.strip():
+        raise InvalidInputError("Enter the items you need, one per line.")
+    for index, line in enumerate(shopping_list.parse_lines()):
+        if shown := _get_product_numbers(form, f"shown{index}"):
+            selected = _get_product_numbers(form, f"selected{index}")
+            if selected != _get_product_numbers(form, f"preselected{index}"):
+                preference = LinePreference() if selected == shown else LinePreference(selected, shown - selected)
+                shopping_list = shopping_list.with_preference(line, preference)
+    return shopping_list
+
+
+def _get_text(form: MultiForm, name: str) -> str:
+    return form[name][0] if name in form else ""
+
+
+def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
+    """Return the product IDs in the form field `name`, which may be repeated."""
+    tokens = " ".join(form.get(name, ())).split()[: shopping_models.MAX_PREFERRED_PRODUCTS]  # a page shows fewer
+    return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
+
+
+def _sum_cheapest_offers(matches: Sequence[LineMatch]) -> Counter[str]:
+    """Return the cost of a shopping list at the cheapest offers, in minor units per currency."""
+    sums: Counter[str] = Counter()
+    for product in filter(None, (match.cheapest_product for match in matches)):
+        if product.best_offer.cost_minor is not None:
+            sums[product.best_offer.listing["price"]["currency"]] += product.best_offer.cost_minor
+    return sums

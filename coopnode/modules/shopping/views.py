@@ -1,0 +1,159 @@
+"""Convert line matches, trip plans and RFQs to their API schemas."""
+
+from __future__ import annotations
+
+from coopnode.catalog.schemas import PriceSchema, RfqSchema
+from coopnode.catalog.seller_share import share_first_page
+from coopnode.modules.rfqs.records import PublishedRfq
+from coopnode.modules.shopping import labels, pack_counts
+from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
+from coopnode.modules.shopping.models import get_line_key
+from coopnode.modules.shopping.optimality import OptimalityReport
+from coopnode.modules.shopping.pack_counts import RequiredAmount
+from coopnode.modules.shopping.parser.models import ShoppingListLine
+from coopnode.modules.shopping.schemas import (
+    ListCandidateSchema,
+    ListLineSchema,
+    ListOfferSchema,
+    OptimalityGapSchema,
+    TripMissingItemSchema,
+    TripPlanSchema,
+    TripPurchaseSchema,
+    TripShipmentSchema,
+    TripStopSchema,
+)
+from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, TripItem
+
+MAX_OFFERS = 5
+"""Per product. The product's own endpoint lists all offers."""
+
+
+def serialize_line_match(match: LineMatch) -> ListLineSchema:
+    """Serialize a shopping list line with its matching products."""
+    return ListLineSchema(
+        raw=match.line.raw,
+        key=get_line_key(match.line),
+        amount=labels.format_required_amount(match.required),
+        found=bool(match.acceptable_products),
+        is_stale=match.is_stale,
+        products=tuple(_serialize_product(product, match.required) for product in match.products),
+    )
+
+
+def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
+    """Serialize a trip plan."""
+    return TripPlanSchema(
+        mode=trip.mode.value,
+        subtotal=PriceSchema.from_minor(trip.goods_minor, trip.currency) if trip.currency else None,
+        shipping=PriceSchema.from_minor(trip.delivery_minor, trip.currency) if trip.currency else None,
+        distance_m=trip.distance_m,
+        duration_s=trip.duration_s,
+        departure=trip.departure.isoformat(timespec="minutes"),
+        return_time=trip.return_time.isoformat(timespec="minutes"),
+        stops=tuple(
+            TripStopSchema(
+                member=visit.seller.member,
+                member_name=visit.seller.name,
+                address=visit.seller.address,
+                lat_e7=visit.seller.place.lat_e7,
+                lon_e7=visit.seller.place.lon_e7,
+                arrival=visit.arrival.isoformat(timespec="minutes"),
+                departure=visit.departure.isoformat(timespec="minutes"),
+                wait_s=visit.wait_s,
+                distance_m=visit.distance_m,
+                items=tuple(map(_serialize_item, visit.items)),
+            )
+            for visit in trip.visits
+            if visit.seller.place is not None
+        ),
+        shipments=tuple(
+            TripShipmentSchema(
+                member=delivery.seller.member,
+                member_name=delivery.seller.name,
+                shipping_method=delivery.shipping_terms.name,
+                fee=PriceSchema.from_minor(delivery.fee_minor, trip.currency),
+                items=tuple(map(_serialize_item, delivery.items)),
+            )
+            for delivery in trip.deliveries
+        ),
+        missing=tuple(
+            TripMissingItemSchema(
+                line=item.match.line.raw,
+                reason=item.reason.value,
+                is_partial=item.is_partial,
+                text=labels.describe_unfulfilled(item),
+            )
+            for item in trip.unfulfilled
+        ),
+        optimality=None if trip.optimality is None else _serialize_optimality(trip.optimality, trip.currency),
+    )
+
+
+def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> RfqSchema:
+    """Serialize a request for quotation."""
+    required = pack_counts.get_required_amount(ShoppingListLine("", "", rfq.quantity))
+    return RfqSchema(
+        member=rfq.member,
+        member_name=rfq.member_name,
+        key=rfq.key,
+        title=rfq.title,
+        description=rfq.text,
+        amount="" if rfq.quantity is None else labels.format_required_amount(required),
+        updated_at_ms=rfq.updated_at_ms,
+        age_s=(now_ms - rfq.updated_at_ms) // 1_000,
+        expires_at_ms=rfq.expires_at_ms,
+        kind=rfq.kind,
+        purpose=rfq.purpose,
+        location=rfq.location,
+        budget=None if rfq.budget is None else PriceSchema.from_minor(*rfq.budget),
+    )
+
+
+def _serialize_optimality(report: OptimalityReport, currency: str) -> OptimalityGapSchema:
+    gap = PriceSchema.from_minor(report.gap_minor, currency) if report.gap_minor is not None and currency else None
+    text = labels.describe_optimality(report, gap.text if gap else "")
+    return OptimalityGapSchema(status=report.status.value, max_saving=gap, text=text)
+
+
+def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> ListCandidateSchema:
+    return ListCandidateSchema(
+        number=str(product.number),
+        is_acceptable=product.is_acceptable,
+        confidence=product.confidence,
+        reasons=tuple(labels.describe_reasons(product)),
+        missing_words=product.missing_words,
+        seller_count=product.seller_count,
+        offers=tuple(
+            _serialize_offer(offer, required)
+            for offer in share_first_page(product.offers, MAX_OFFERS, lambda offer: offer.listing["member"])[
+                :MAX_OFFERS
+            ]
+        ),
+    )
+
+
+def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> ListOfferSchema:
+    price, cost_minor = offer.listing["price"], offer.cost_minor
+    return ListOfferSchema(
+        member=offer.listing["member"],
+        member_name=offer.listing["member_name"],
+        sku=offer.listing["sku"],
+        title=offer.listing["title"],
+        quantity=offer.quantity,
+        quantity_text=labels.format_offer_quantity(offer, required),
+        cost=None if price is None or cost_minor is None else PriceSchema.from_minor(cost_minor, price["currency"]),
+        in_stock=offer.is_available,
+        distance_m=offer.distance_m,
+    )
+
+
+def _serialize_item(item: TripItem) -> TripPurchaseSchema:
+    return TripPurchaseSchema(
+        line=item.match.line.raw,
+        sku=item.offer.listing["sku"],
+        title=item.offer.listing["title"],
+        quantity=item.quantity,
+        quantity_text=labels.format_item_quantity(item),
+        cost=PriceSchema.from_minor(item.price_minor, item.offer.listing["price"]["currency"]),
+        replaces=None if item.replaced_product is None else item.replaced_product.best_offer.listing["title"],
+    )

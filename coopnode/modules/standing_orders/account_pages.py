@@ -1,0 +1,72 @@
+"""The standing orders of a consumer or of a company's user."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.buyers import saved_details
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.modules.standing_orders import forms, operations
+from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import Form
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
+from coopnode.web.shop.cart import load_cart
+
+PATH = f"{ACCOUNT_PATH}/standing-orders"
+
+
+def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for a buyer's standing orders."""
+    node = auth.node
+
+    async def show_standing_orders(request: web.Request, session: BuyerSession) -> web.Response:
+        """List the standing orders or, with `order`, offer to repeat that order's checkout."""
+        return await render(request, session, request.query.get("order", ""), {}, None)
+
+    async def render(
+        request: web.Request, session: BuyerSession, order: str, form: Form, error: NodeError | None
+    ) -> web.Response:
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            user_id, context, creation = session.user.user_id, node.context, CreateStandingOrder(order)
+            return {
+                "order": order,
+                "submitted": form,
+                "preview": order and operations.preview_standing_order(tx, context, creation, user_id),
+                "standing_orders": operations.list_standing_orders(
+                    tx, context, ListStandingOrders(), user_id
+                ).standing_orders,
+                "saved_addresses": saved_details.list_addresses(tx, session.user.account_id),
+            }
+
+        return await auth.render(request, session, "standing_orders", build, error=error)
+
+    async def save_standing_order(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
+        """Create, edit or change a standing order."""
+        cart, user = await load_cart(node, request), session.user
+
+        def save(tx: Transaction) -> tuple[object, PostCommit]:
+            if "order" in form:
+                return operations.create_standing_order(tx, node.context, forms.parse_creation(form), user.user_id)
+            if "action" in form:
+                return operations.change_standing_order(tx, node.context, forms.parse_change(form), user.user_id)
+            edit = forms.parse_edit(form, cart)
+            address_id = forms.parse_number(form.get("address") or "0")
+            edit.shipping_address = saved_details.list_addresses(tx, user.account_id).get(address_id)
+            return operations.edit_standing_order(tx, node.context, edit, user.user_id)
+
+        try:
+            await node.run_action(save)
+        except NodeError as error:
+            return await render(request, session, form.get("order", ""), form, error)
+        return see_other(PATH, done="saved")
+
+    yield auth.page_route(PATH, show_standing_orders)
+    yield auth.form_route(PATH, save_standing_order, page=PATH)

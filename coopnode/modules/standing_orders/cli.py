@@ -1,0 +1,116 @@
+"""The `coopnode standing-order` commands: purchases that repeat."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.order_actions import parse_sku_quantity
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.modules.standing_orders.rpc_schemas import (
+    ChangeStandingOrder,
+    CreateStandingOrder,
+    EditStandingOrder,
+    ListStandingOrders,
+    StandingOrderList,
+    StandingOrderView,
+)
+
+
+@click.group("standing-order")
+@with_examples("coopnode standing-order create 2027-00012 --weeks 2", "coopnode standing-order list")
+def standing_order() -> None:
+    """Repeat a purchase every few weeks."""
+
+
+@standing_order.command("create")
+@click.argument("order")
+@click.option("--weeks", type=int, default=1, show_default=True, help="Weeks between orders.")
+@click.option("--next", "next_date", default="", help="Date of the next order, as YYYY-MM-DD.")
+@json_option
+@with_examples("coopnode standing-order create 2027-00012 --weeks 2 --next 2027-03-08")
+@pass_state
+def create(state: CliContext, order: str, *, weeks: int, next_date: str, as_json: bool) -> None:
+    """Repeat the purchase ORDER, with the others of its checkout."""
+    _print(state.execute(CreateStandingOrder(order, weeks, next_date)), as_json=as_json)
+
+
+@standing_order.command("list")
+@json_option
+@with_examples("coopnode standing-order list")
+@pass_state
+def list_standing_orders(state: CliContext, *, as_json: bool) -> None:
+    """List your standing orders at today's prices."""
+    _print(state.execute(ListStandingOrders()), as_json=as_json)
+
+
+@standing_order.command("edit")
+@click.argument("prefix", metavar="ID")
+@click.argument("items", nargs=-1)
+@click.option("--weeks", type=int, help="Weeks between orders.")
+@click.option("--next", "next_date", default="", help="Date of the next order, as YYYY-MM-DD.")
+@click.option("--seller", default="", help="Name of the seller of ITEMS, if there are several.")
+@json_option
+@with_examples("coopnode standing-order edit 7c1f flour=8 salt=0 --weeks 4")
+@pass_state
+def edit(
+    state: CliContext,
+    prefix: str,
+    items: tuple[str, ...],
+    *,
+    weeks: int | None,
+    next_date: str,
+    seller: str,
+    as_json: bool,
+) -> None:
+    """Change the dates, or the quantities of ITEMS (SKU=QUANTITY; 0 removes)."""
+    parts = _find(state, prefix).parts
+    sellers = {part.member for part in parts if not part.is_route and seller.casefold() in part.member_name.casefold()}
+    if items and len(sellers) != 1:
+        raise InvalidInputError("Name one of the standing order's sellers with --seller.")
+    quantities = [
+        (min(sellers), sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)
+    ]
+    _print(state.execute(EditStandingOrder(prefix, weeks, next_date, quantities)), as_json=as_json)
+
+
+def _add_action(name: str, summary: str) -> None:
+    def change(state: CliContext, prefix: str, *, as_json: bool) -> None:
+        seen = _find(state, prefix).prices if name == "accept-prices" else ""
+        _print(state.execute(ChangeStandingOrder(prefix, name.replace("-", "_"), seen)), as_json=as_json)
+
+    change.__doc__ = summary
+    command = json_option(with_examples(f"coopnode standing-order {name} 7c1f")(pass_state(change)))
+    standing_order.command(name)(click.argument("prefix", metavar="ID")(command))
+
+
+_add_action("skip", "Skip the next order.")
+_add_action("pause", "Order nothing until you resume.")
+_add_action("resume", "Continue with the next date that has not passed.")
+_add_action("accept-prices", "Agree to the current totals.")
+_add_action("end", "End a standing order. Orders already placed remain.")
+
+
+def _find(state: CliContext, prefix: str) -> StandingOrderView:
+    for view in state.execute(ListStandingOrders()).standing_orders:
+        if view.id.startswith(prefix):
+            return view
+    raise NotFoundError("There is no standing order '{id}'. It may have ended.", id=truncate_input(prefix))
+
+
+def _print(result: StandingOrderList | StandingOrderView, *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(result)
+        return
+    views = result.standing_orders if isinstance(result, StandingOrderList) else [result]
+    for view in views:
+        status = f"paused. {view.problem or ''}" if view.is_paused else f"next on {view.next_date}"
+        output.print_line(f"{view.id[:8]}  weeks between orders: {view.interval_weeks}, {status}".rstrip())
+        for part in view.parts:
+            items = ", ".join(f"{item.quantity} x {item.title}" for item in part.items)
+            total = part.current_total.text if part.current_total else "not available as ordered"
+            consent = " (higher than agreed: see `coopnode standing-order accept-prices`)" if part.needs_consent else ""
+            output.print_line(f"   {part.member_name}: {items}; {total}{consent} {part.delivery_date}".rstrip())
+    if not views:
+        output.print_line("No standing orders. Start one with `coopnode standing-order create`.")

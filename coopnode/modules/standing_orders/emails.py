@@ -1,0 +1,103 @@
+"""Notices about standing orders. Like order updates, they name no products."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.i18n import _
+from coopnode.common.money import format_money
+from coopnode.core.context import NodeContext
+from coopnode.governance.procedure.schedule import format_moment
+from coopnode.modules.companies import users
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.standing_orders import models, views
+from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, StandingOrder
+from coopnode.node.notifications import guest_email
+from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import NotificationRow
+
+
+def build_notification(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Return the notice for a standing order's owner, or None if it no longer applies."""
+    row, kind = tx.standing_orders.get(notice.thread_id), NoticeKind(notice.event_kind)
+    standing = None if row is None else models.decode_standing_order(row)
+    if standing is None or standing.is_paused != (kind is NoticeKind.PAUSED):
+        return None
+    is_member, address = standing.owner == MEMBER, _find_address(tx, standing)
+    if (kind is NoticeKind.UPCOMING and not standing.order_at_ms) or not (is_member or address):
+        return None
+    language = i18n.find_supported_locale([standing.request_fields.get("language", "")]) or i18n.get_locale()
+    with i18n.use_locale(i18n.get_locale() if is_member else language):
+        subject, *paragraphs = _write(tx, context, standing, kind)
+        page_url = f"{url}/{'admin' if is_member else 'account'}/standing-orders#{standing.standing_id.hex()}"
+        paragraphs.append(_("Skip, change, pause or end it here:"))
+        text = "\n\n".join(paragraphs) + f" {page_url}"
+        notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+        body = {"id": notification_id, "kind": models.NOTIFICATION_SIDE, "event": kind.value, "text": text}
+        notification = OutgoingNotification(notification_id, body, subject)
+        return notification if is_member else guest_email.address_to_user(tx, context, notification, address, url)
+
+
+def _find_address(tx: Transaction, standing: StandingOrder) -> str:
+    """Return the owner's email address, or an administrator's if the owner has left the company."""
+    owner = standing.owner
+    if tx.companies.get(owner.account_id) is None:
+        user = tx.buyer_users.get(owner.user_id)
+        return "" if user is None else user.email
+    active = users.list_active_users(tx, owner.account_id)
+    candidates = [row for row in active if row.user_id == owner.user_id and row.roles & CompanyRole.REQUESTER]
+    candidates += [row for row in active if row.roles & CompanyRole.ADMINISTRATOR]
+    return candidates[0].email if candidates else ""
+
+
+def _write(tx: Transaction, context: NodeContext, standing: StandingOrder, kind: NoticeKind) -> Iterator[str]:
+    """Yield the subject and then the paragraphs."""
+    if kind is NoticeKind.PAUSED:
+        yield _("Your standing order was paused")
+        yield _("Nothing more will be ordered until you resume it.")
+        yield i18n.translate_message(standing.problem or "")
+        return
+    if kind is NoticeKind.RESTORED:
+        yield _("Please check your standing order")
+        yield _(
+            "This site was restored from a backup. If you changed or ended this standing order recently, do so again."
+        )
+        return
+    if kind is NoticeKind.UNCONFIRMED:
+        yield _("Please check your last order")
+        yield _(
+            "This site was restored from a backup and cannot tell whether your last order from {name} was placed."
+            " It is now waiting in your orders. Cancel it if you already have a confirmation, and otherwise place it.",
+            name=CatalogReader(tx, context).get_member_name(context.member_id),
+        )
+        return
+    view = views.build_view(tx, context, standing)
+    yield _("Your standing order costs more") if view.needs_consent else _("Your next order is coming up")
+    yield _("Your standing order will be placed on {moment}.", moment=format_moment(view.order_at_ms, view.time_zone))
+    if standing.get_latest_due_date(context.env.now_ms()) != standing.next_date:
+        yield _("This site was offline and missed earlier dates, which will not be ordered.")
+    for part in view.parts:
+        agreed, current = (
+            total and format_money(total.minor, total.currency) for total in (part.agreed_total, part.current_total)
+        )
+        if part.needs_consent:
+            yield _(
+                "Your total with {name} is now {new} instead of {old}.",
+                name=part.member_name,
+                old=agreed or "?",
+                new=current,
+            )
+        elif current and part.is_day_available:
+            details = ", ".join(filter(None, (current, i18n.format_day(part.delivery_date))))
+            yield _("{label}: {value}", label=part.member_name, value=details)
+        if not current or not part.is_day_available:
+            yield _(
+                "{name} may not be able to supply it as usual. If so, you will be asked first.", name=part.member_name
+            )
+    if view.needs_consent:
+        yield _("Nothing is ordered at a higher price until you agree.")

@@ -1,0 +1,167 @@
+"""A standing order, its calendar and its storage."""
+
+from __future__ import annotations
+
+import hashlib
+from datetime import UTC, date, datetime, timedelta
+from enum import StrEnum
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.governance.procedure.schedule import find_zone
+from coopnode.modules.standing_orders.tables import StandingOrderRow
+from coopnode.protocol.durations import HOUR_MS
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders.rpc_schemas import CustomerDetails
+from coopnode.sales.shipping.schedules import DeliverySchedule, to_timestamp_ms
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
+
+ORDER_MINUTE = 6 * 60
+"""Orders leave at 06:00 local time."""
+NOTICE_LEAD_MS, MIN_NOTICE_MS = 48 * HOUR_MS, 12 * HOUR_MS
+"""How long before an order its notice is sent, and how long the order waits after a notice that was late."""
+MAX_HISTORY = 12
+NOTIFICATION_SIDE = "standing_order"
+"""Marks the notifications about a standing order, whose ID takes the place of an order's."""
+
+
+class NoticeKind(StrEnum):
+    """What a buyer is told about a standing order."""
+
+    UPCOMING = "upcoming"
+    PAUSED = "paused"
+    RESTORED = "restored"
+    UNCONFIRMED = "unconfirmed"
+    """An order from this node's own member waits, because it may have been placed before a restore."""
+
+
+class Outcome(StrEnum):
+    """What became of one date."""
+
+    ORDERED = "ordered"
+    """Sent to the sellers, or to the company's approvers."""
+    SKIPPED = "skipped"
+    MISSED = "missed"
+    """The node was off until a later date was due as well."""
+
+
+class StandingOrderOwner(Struct, frozen=True):
+    """Who acts on standing orders. The defaults stand for this node's member."""
+
+    user_id: int = 0
+    account_id: int = 0
+
+
+MEMBER = StandingOrderOwner()
+
+
+class StandingOrder(Struct, kw_only=True):
+    """What is ordered, for whom and when. Dates are local to `time_zone`."""
+
+    standing_id: bytes
+    owner: StandingOrderOwner
+    drafts: list[SellerOrderDraft]
+    """A draft's `delivery_date` stands for its weekday."""
+    customer: CustomerDetails
+    request_fields: dict[str, Any]
+    """The destination and language, as in a quote request."""
+    cost_center: str = ""
+    purchase_order_number: str = ""
+    interval_weeks: int
+    time_zone: str
+    next_date: date
+    order_at_ms: int = 0
+    """When the order for `next_date` leaves; 0 until its notice was sent."""
+    is_paused: bool = False
+    problem: Message | None = None
+    """Why the node has paused it."""
+    history: list[tuple[date, Outcome]] = []
+    """The latest dates, oldest first."""
+
+    @property
+    def interval(self) -> timedelta:
+        """The time between two orders."""
+        return timedelta(weeks=self.interval_weeks)
+
+    @property
+    def scheduled_ms(self) -> int:
+        """When the next order is due by the calendar."""
+        return self.get_order_time_ms(self.next_date)
+
+    def get_order_time_ms(self, day: date) -> int:
+        """Return when the order for a date is due."""
+        return to_timestamp_ms(day, ORDER_MINUTE, find_zone(self.time_zone) or UTC)
+
+    def get_today(self, now_ms: int) -> date:
+        """Return the current local date."""
+        return datetime.fromtimestamp(now_ms // 1_000, find_zone(self.time_zone) or UTC).date()
+
+    def get_latest_due_date(self, now_ms: int) -> date:
+        """Return `next_date`, or the last of the dates after it that have also become due."""
+        day = self.next_date
+        while self.get_order_time_ms(day + self.interval) <= now_ms:
+            day += self.interval
+        return day
+
+    def get_delivery_date(self, draft: SellerOrderDraft, day: date, schedule: DeliverySchedule | None) -> str:
+        """Return the first day with the draft's weekday whose cut-off the order of *day* meets; "" for no fixed day."""
+        if not draft.delivery_date or schedule is None:
+            return ""
+        wanted = day + timedelta(days=(date.fromisoformat(draft.delivery_date) - day).days % 7)
+        while schedule.get_cutoff_ms(wanted) <= self.get_order_time_ms(day):
+            wanted += timedelta(weeks=1)
+        return str(wanted)
+
+    def advance(self, outcome: Outcome) -> None:
+        """Record what became of the next date, and move on to the one after it."""
+        self.history = [*self.history, (self.next_date, outcome)][-MAX_HISTORY:]
+        self.next_date, self.order_at_ms = self.next_date + self.interval, 0
+
+
+def get_standing_id(checkout_id: bytes) -> bytes:
+    """Return the ID of the standing order that repeats a checkout."""
+    return hashlib.sha256(b"standing order" + checkout_id).digest()[:16]
+
+
+def is_repeated(tx: Transaction, checkout_id: bytes) -> bool:
+    """Return whether a standing order was made from a checkout and has not ended."""
+    return tx.standing_orders.get(get_standing_id(checkout_id)) is not None
+
+
+def decode_standing_order(row: StandingOrderRow) -> StandingOrder:
+    """Return the standing order that a row holds."""
+    return msgspec.json.decode(row.content, type=StandingOrder)
+
+
+def save_standing_order(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
+    """Store a standing order with the time at which it next needs attention."""
+    wake_at_ms = None if standing.is_paused else standing.order_at_ms or standing.scheduled_ms - NOTICE_LEAD_MS
+    tx.standing_orders.save(
+        StandingOrderRow(
+            standing.standing_id,
+            standing.owner.account_id,
+            wake_at_ms,
+            context.env.now_ms(),
+            tx.meta.get_int(RESTORED_AT_KEY),
+            msgspec.json.encode(standing),
+        )
+    )
+
+
+def queue_notice(tx: Transaction, context: NodeContext, standing: StandingOrder, kind: NoticeKind) -> None:
+    """Queue a notice, in place of an unsent one of its kind. Its text is written when it is sent."""
+    is_member, config = standing.owner == MEMBER, context.config
+    channels = {
+        DeliveryChannel.EMAIL: bool(config.smtp_server and config.email),
+        DeliveryChannel.WEBHOOK: is_member and bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT)),
+    }
+    enabled = frozenset(channel for channel, is_enabled in channels.items() if is_enabled)
+    tx.notifications.withdraw(standing.standing_id, NOTIFICATION_SIDE, kind.value)
+    tx.notifications.add(standing.standing_id, NOTIFICATION_SIDE, kind.value, context.env.now_ms(), enabled)

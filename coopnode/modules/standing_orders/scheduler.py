@@ -1,0 +1,218 @@
+"""Send each standing order's notices and orders when they are due.
+
+An order is identified by its date, not by a time, so no clock change can repeat it. Its access token and thread IDs are
+derived from that date. A node that has forgotten an order by restoring a backup therefore addresses the same threads
+again, and each seller keeps the one order that they have. If the seller is this node's own member, no copy survives, so
+the buyer is asked.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+import msgspec
+
+from coopnode.accounts.buyers import order_history
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, in_transaction, set_aside
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.modules.companies import purchases, users
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.standing_orders import models, views
+from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder
+from coopnode.modules.standing_orders.tables import StandingOrderRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging.messages import make_thread_id
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders.buyer_automation import MEMBER_SEAT
+from coopnode.storage import StorageError, Transaction
+from coopnode.storage.tables.jobs import JobRow
+
+_ACCESS_TOKEN_CHARS = 28
+
+
+async def process_standing_order(host: NodeHost, standing_id: bytes) -> None:
+    """Advance a standing order, pause it if it cannot be ordered, or else set it aside. Raises StorageError."""
+    context = host.context
+    try:
+        try:
+            await host.run_action(partial(advance_standing_order, context=context, standing_id=standing_id))
+        except NodeError as error:
+            if error.status != 503:  # "service unavailable" passes by itself
+                await host.run_action(
+                    partial(pause_standing_order, context=context, standing_id=standing_id, problem=error.message)
+                )
+    except StorageError:
+        raise
+    except Exception as error:
+        await host.write(_set_aside, context, standing_id, error)
+
+
+def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: bytes) -> tuple[None, PostCommit]:
+    """Send a standing order's notice or order, if one is due. Safe to call at any time.
+
+    Raises:
+        NodeError: It cannot be ordered. The caller must roll back and call `pause_standing_order`.
+    """
+    row, now_ms, post_commit = tx.standing_orders.get(standing_id), context.env.now_ms(), PostCommit()
+    # Only a peer can tell this node that it runs on an old backup.
+    is_ready = context.is_member and context.publisher.is_up_to_date and MessageBox(tx, context).can_auto_reply
+    if row is None or row.wake_at_ms is None or not is_ready:
+        return None, post_commit
+    standing = models.decode_standing_order(row)
+    _check_owner(tx, context, standing)
+    if row.restored_ms != tx.meta.get_int(RESTORED_AT_KEY):  # the user may have skipped or ended it since the backup
+        standing.order_at_ms = 0
+        models.queue_notice(tx, context, standing, NoticeKind.RESTORED)
+    if standing.order_at_ms > max(standing.scheduled_ms, now_ms + models.MIN_NOTICE_MS):  # the clock was ahead
+        standing.order_at_ms = 0
+    latest = standing.get_latest_due_date(now_ms)
+    if standing.order_at_ms < standing.get_order_time_ms(latest):  # the notice was about an earlier date
+        standing.order_at_ms = 0
+    is_due = 0 < standing.order_at_ms <= now_ms
+    while standing.next_date <= latest:
+        if (was_sent := _was_sent(tx, context, standing)) or (is_due and standing.next_date == latest):
+            post_commit.merge(_order(tx, context, standing, was_sent=was_sent))
+            standing.advance(Outcome.ORDERED)
+        elif is_due:
+            standing.advance(Outcome.MISSED)
+        else:
+            break
+    if not standing.order_at_ms and now_ms >= standing.scheduled_ms - models.NOTICE_LEAD_MS:
+        standing.order_at_ms = max(standing.scheduled_ms, now_ms + models.MIN_NOTICE_MS)
+        models.queue_notice(tx, context, standing, NoticeKind.UPCOMING)
+    models.save_standing_order(tx, context, standing)
+    return None, post_commit
+
+
+def pause_standing_order(
+    tx: Transaction, context: NodeContext, standing_id: bytes, problem: Message
+) -> tuple[None, PostCommit]:
+    """Pause a standing order that cannot be ordered, and tell its owner why."""
+    if (row := tx.standing_orders.get(standing_id)) is not None:
+        standing = models.decode_standing_order(row)
+        standing.is_paused, standing.order_at_ms, standing.problem = True, 0, problem
+        models.save_standing_order(tx, context, standing)
+        models.queue_notice(tx, context, standing, NoticeKind.PAUSED)
+    return None, PostCommit()
+
+
+def _set_aside(tx: Transaction, context: NodeContext, standing_id: bytes, error: Exception) -> None:
+    row = tx.standing_orders.get(standing_id)
+    if row is not None and set_aside(tx, STANDING_ORDER_JOB, standing_id.hex(), error, context.env.now_ms()):
+        tx.standing_orders.save(replace(row, wake_at_ms=None))
+
+
+def _find_set_aside(tx: Transaction, job: JobRow) -> StandingOrderRow | None:
+    """Return the job's standing order, unless its owner has since changed, paused or ended it."""
+    row = tx.standing_orders.get(bytes.fromhex(job.key))
+    return row if row and row.wake_at_ms is None and not models.decode_standing_order(row).is_paused else None
+
+
+def _retry(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+    if row := _find_set_aside(tx, job):
+        tx.standing_orders.save(replace(row, wake_at_ms=context.env.now_ms()))
+    return PostCommit()
+
+
+def _discard(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    with suppress(msgspec.DecodeError):  # an unreadable one has no owner to tell
+        if row := _find_set_aside(tx, job):
+            problem = Message("It could not be processed because of a technical problem. Resume it to try again.")
+            pause_standing_order(tx, context, row.standing_id, problem)
+
+
+STANDING_ORDER_JOB = JobKind(
+    "standing_order", Message("Place a standing order"), run=in_transaction(_retry), discard=_discard
+)
+JOB_KINDS = (STANDING_ORDER_JOB,)
+
+
+def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
+    owner = standing.owner
+    if tx.companies.get(owner.account_id) is not None:
+        access = users.find_access(tx, owner.user_id)
+        if not (access and access.company.account_id == owner.account_id and access.has_role(CompanyRole.REQUESTER)):
+            raise NodeError(
+                "Its user can no longer order for the company. An administrator can take it over by resuming it."
+            )
+    elif owner != MEMBER and not (tx.buyer_users.get(owner.user_id) and context.config.guest_checkouts_per_hour):
+        raise NodeError("This site does not accept guest orders. Try another member's site.")
+
+
+def _derive(context: NodeContext, standing: StandingOrder, label: str) -> str:
+    return keystore.derive_secret(
+        context.keys, f"standing order {standing.standing_id.hex()} {standing.next_date} {label}"
+    )
+
+
+def _get_thread_subject(context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft) -> bytes:
+    """Return what identifies one seller's order for the next date, even if the standing order was edited."""
+    rank = [
+        other for other in standing.drafts if (other.seller, bool(other.stops)) == (draft.seller, bool(draft.stops))
+    ].index(draft)
+    return bytes.fromhex(_derive(context, standing, f"{draft.seller.hex()} {bool(draft.stops)} {rank}"))
+
+
+def _was_sent(tx: Transaction, context: NodeContext, standing: StandingOrder) -> bool:
+    """Return whether a seller has returned an order for the next date that this node had forgotten."""
+    subjects = ((draft.seller, _get_thread_subject(context, standing, draft)) for draft in standing.drafts)
+    return any(
+        tx.messages.list_thread(make_thread_id(ORDER_MESSAGE_KIND, context.member_id, *pair)) for pair in subjects
+    )
+
+
+def _may_be_forgotten(tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft) -> bool:
+    """Return whether a restore may have erased both the buyer's and the seller's copy of the next date's order."""
+    return draft.seller == context.member_id and standing.scheduled_ms <= tx.meta.get_int(RESTORED_AT_KEY)
+
+
+def _require_confirmation(draft: SellerOrderDraft) -> SellerOrderDraft:
+    """Return a draft whose limit no quote meets, so that it waits for the buyer."""
+    limit = draft.price_limit and dataclasses.replace(draft.price_limit, max_total_minor=-1)
+    return dataclasses.replace(draft, price_limit=limit)
+
+
+def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, was_sent: bool) -> PostCommit:
+    """Check out for the next date. With *was_sent*, this only files the returned orders in the account again."""
+    token, owner = _derive(context, standing, "token")[:_ACCESS_TOKEN_CHARS], standing.owner
+    if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
+        models.queue_notice(tx, context, standing, NoticeKind.UNCONFIRMED)
+    drafts = tuple(
+        dataclasses.replace(
+            _require_confirmation(draft) if _may_be_forgotten(tx, context, standing, draft) else draft,
+            delivery_date=standing.get_delivery_date(
+                draft, standing.next_date, views.find_schedule(tx, context, draft)
+            ),
+            thread_subject=_get_thread_subject(context, standing, draft),
+        )
+        for draft in standing.drafts
+    )
+    customer, fields = msgspec.to_builtins(standing.customer), standing.request_fields
+    if owner == MEMBER:
+        return checkout.check_out(tx, context, token, drafts, customer, fields, seat=MEMBER_SEAT)[1]
+    if tx.companies.get(owner.account_id) is not None:
+        request = purchases.PurchaseRequest(
+            drafts,
+            standing.customer.shipping_address,
+            standing.cost_center,
+            standing.purchase_order_number,
+            request_fields=fields,
+        )
+        return purchases.submit_purchase(tx, context, owner.user_id, token, request, is_approved=was_sent)[1]
+    user = tx.buyer_users.get(owner.user_id)
+    assert user is not None, "checked by _check_owner"
+    customer["email"] = user.email
+    _is_new, post_commit = checkout.check_out(tx, context, token, drafts, customer, fields, verified_email=user.email)
+    order_history.add_checkouts(tx, context, user, [token])
+    return post_commit

@@ -1,0 +1,106 @@
+"""Price a standing order at the buyer's current prices, for its page and its notices."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.core.context import NodeContext
+from coopnode.modules.standing_orders.models import MEMBER, StandingOrder
+from coopnode.modules.standing_orders.rpc_schemas import StandingItemView, StandingOrderView, StandingPartView
+from coopnode.sales.cart import estimate
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.shipping import delivery_days
+from coopnode.sales.shipping.schedules import DeliverySchedule
+from coopnode.storage import Transaction
+
+
+def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:
+    """Return a standing order with what its next order would cost."""
+    day, company = standing.get_latest_due_date(context.env.now_ms()), tx.companies.get(standing.owner.account_id)
+    company_id = None if company is None else company.customer_id
+    customer_id = context.member_id if standing.owner == MEMBER else company_id
+    parts = [_build_part(tx, context, standing, draft, day, customer_id) for draft in standing.drafts]
+    user = tx.buyer_users.get(standing.owner.user_id) if company else None
+    return StandingOrderView(
+        id=standing.standing_id.hex(),
+        interval_weeks=standing.interval_weeks,
+        next_date=str(standing.next_date),
+        order_at_ms=standing.order_at_ms or standing.scheduled_ms,
+        time_zone=standing.time_zone,
+        is_paused=standing.is_paused,
+        problem=standing.problem,
+        user_email="" if user is None else user.email,
+        shipping_address=standing.customer.shipping_address,
+        parts=parts,
+        history=[(str(past), outcome.value) for past, outcome in reversed(standing.history)],
+        prices=",".join(f"{total.minor}{total.currency}" for part in parts if (total := part.current_total)),
+    )
+
+
+def find_schedule(tx: Transaction, context: NodeContext, draft: SellerOrderDraft) -> DeliverySchedule | None:
+    """Return the fixed days of a draft's shipping method, if the buyer chooses among any."""
+    if draft.price_limit is None or draft.price_limit.collector_id is not None:
+        return None
+    return delivery_days.load_schedules(SellerTerms(tx, context, draft.seller)).get(draft.price_limit.shipping_method)
+
+
+def _build_part(
+    tx: Transaction,
+    context: NodeContext,
+    standing: StandingOrder,
+    draft: SellerOrderDraft,
+    day: date,
+    customer_id: bytes | None,
+) -> StandingPartView:
+    limit, schedule = draft.price_limit, find_schedule(tx, context, draft)
+    assert limit is not None, "a standing order always has price limits"
+    agreed = PriceSchema.from_minor(limit.max_total_minor, limit.currency) if limit.currency else None
+    if draft.stops:  # the carrier's quote is the first to say what the route costs
+        items, current = [StandingItemView(sku, sku, quantity, True) for sku, quantity in draft.items], agreed
+    else:
+        items, current = _estimate(tx, context, standing, draft, customer_id)
+    wanted = standing.get_delivery_date(draft, day, schedule)
+    return StandingPartView(
+        member=draft.seller.hex(),
+        member_name=CatalogReader(tx, context).get_member_name(draft.seller),
+        items=items,
+        is_route=bool(draft.stops),
+        shipping_method=limit.shipping_method,
+        delivery_date=wanted,
+        is_day_available=not wanted
+        or schedule is None
+        or date.fromisoformat(wanted) in schedule.list_open_days(standing.get_order_time_ms(day)),
+        weekdays=() if schedule is None else schedule.weekdays,
+        weekday=date.fromisoformat(wanted).isoweekday() if wanted else 0,
+        agreed_total=agreed,
+        current_total=current,
+        needs_consent=current is not None
+        and (current.currency != limit.currency or current.minor > limit.max_total_minor),
+    )
+
+
+def _estimate(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft, customer_id: bytes | None
+) -> tuple[list[StandingItemView], PriceSchema | None]:
+    """Return a draft's items, and its total if all of them and its shipping method are available."""
+    method = "" if draft.price_limit is None else draft.price_limit.shipping_method
+    cart = ShoppingCart(tuple(CartItem(draft.seller, *item) for item in draft.items), {draft.seller: method})
+    first, *others = estimate.estimate_cart(tx, context, cart, standing.request_fields, customer_id=customer_id)
+    items = [
+        StandingItemView(
+            line.item.sku,
+            (line.listing or {}).get("title", line.item.sku),
+            line.item.quantity,
+            not line.unavailable_reason,
+        )
+        for part in (first, *others)
+        for line in part.lines
+    ]
+    is_complete = not others and all(item.is_available for item in items) and first.can_be_ordered
+    if not is_complete or method not in ("", first.shipping_methods[first.method_index]["name"]):
+        return items, None
+    return items, PriceSchema.from_minor(first.total.total_minor, first.currency)

@@ -1,0 +1,60 @@
+"""Public read-only storefront API. Every node serves every member's storefronts.
+
+As on the web pages, items that a storefront is not allowed to show are omitted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+from msgspec.structs import asdict
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.storefronts.rpc_schemas import (
+    StorefrontSectionView,
+)
+from coopnode.modules.storefronts.schemas import StorefrontSectionSchema
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints
+from coopnode.web.api.catalog import require_coop, respond_from_snapshot
+from coopnode.web.api.routing import bind_operation
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the storefront API routes."""
+
+    async def list_storefronts(request: web.Request) -> web.Response:
+        """Return a member's storefronts."""
+        require_coop(node)
+        member_id = parse_member_id(request.match_info["member"])
+
+        def build(tx: Transaction, _: CatalogReader) -> Json:
+            return {"storefronts": storefront_views.list_storefronts(tx, node.context, member_id)}
+
+        return await respond_from_snapshot(node, cache, request, build)
+
+    async def get_storefront(request: web.Request) -> web.Response:
+        """Return a storefront with its sections and items."""
+        require_coop(node)
+        member_id, key = parse_member_id(request.match_info["member"]), request.match_info["storefront"]
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            storefront = storefront_views.get_storefront(tx, node.context, member_id, key)
+            sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, dict)
+            return {**asdict(storefront), "sections": list(map(_format_section, sections))}
+
+        return await respond_from_snapshot(node, cache, request, build)
+
+    yield from bind_operation(endpoints.STOREFRONTS, list_storefronts)
+    yield from bind_operation(endpoints.STOREFRONT, get_storefront)
+
+
+def _format_section(section: StorefrontSectionView[Json]) -> Json:
+    """Return the public fields of a storefront section, without commissions and hidden items."""
+    items = [{"listing": item.listing, "quantity": item.quantity, "note": item.note} for item in section.items]
+    return {name: getattr(section, name) for name in StorefrontSectionSchema.__struct_fields__} | {"items": items}

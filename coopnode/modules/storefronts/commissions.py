@@ -1,0 +1,125 @@
+"""Commissions that a seller owes to the storefront that referred a buyer. Both members record them.
+
+The rate is part of the signed quote, and the amount follows from the order's state. If the order was placed through
+another node than the storefront's, the seller reports each change to the storefront by message.
+"""
+
+from __future__ import annotations
+
+from coopnode.modules.storefronts.tables import CommissionRow
+from coopnode.p2p.messaging.handlers import MessageHandler
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.commissions import COMMISSION
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.treasury import sales
+from coopnode.sales.orders import treasury_reporting
+
+
+def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Store an order's commission if this member earns or owes it, and count it for this member's storefront."""
+    referrer = (order.request or {}).get("referrer")
+    if order.number and referrer is not None and referrer["member"] == mailbox.context.member_id:
+        mailbox.tx.storefronts.add_order(thread_id, referrer["storefront"], mailbox.context.env.now_ms())
+    commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
+    if commission is not None and mailbox.context.member_id in (commission.seller, commission.curator):
+        mailbox.tx.storefronts.save_commission(commission)
+
+
+def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """As the seller, report an order's commission to the owner of the storefront that referred the buyer.
+
+    Nothing is sent if the owner's node placed the order and so derives the amount itself.
+    """
+    commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
+    if commission is None or commission.curator == get_party_member_id(order.buyer):
+        return
+    body = {
+        "order": thread_id,
+        "number": commission.order_number,
+        "storefront": commission.storefront,
+        "currency": commission.currency,
+        "amount_minor": commission.amount_minor,
+        "due": commission.is_due,
+        **({"on_statement": True} if commission.on_statement else {}),
+    }
+    commission_thread_id = commissions.derive_commission_thread_id(thread_id, commission.seller, commission.curator)
+    sent = mailbox.load_thread(commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
+    if not sent or sent[-1].body != body:
+        mailbox.send(COMMISSION, body, thread_id=commission_thread_id, to=[messages.make_party_id(commission.curator)])
+
+
+def _get_commission(order: OrderState, thread_id: bytes, now_ms: int) -> CommissionRow | None:
+    """Return an order's commission, or None if there is none or the order is not yet accepted."""
+    recipient = (order.quote or {}).get("commission")
+    if recipient is None or (accrual_ms := sales.get_accrual_ms(order)) is None:
+        return None
+    latest_ms = max(event.message.sent_at_ms for event in order.history)
+    is_due = accrual_ms <= max(now_ms, latest_ms) and order.status is not OrderStatus.CANCELED
+    return CommissionRow(
+        get_party_member_id(order.seller),
+        thread_id,
+        recipient["member"],
+        recipient["storefront"],
+        order.number,
+        order.currency,
+        commissions.calculate_commission_minor(order),
+        is_due,
+        accrual_ms if is_due else latest_ms,
+        on_statement=bool(recipient.get("on_statement")),
+    )
+
+
+# Messages from sellers
+
+
+def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject a commission report that is not from one seller to one storefront owner about one order."""
+    if len(message.recipients) != 1 or (first is not None and first.author != message.author):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the seller that owes a commission can report it")
+    commissions.check_commission(message.body, message.thread_id)
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Process a thread of commission reports from a seller to a storefront's owner.
+
+    Both nodes store any amounts that the co-op bills monthly. The storefront's node also stores the latest report.
+    """
+    thread = mailbox.load_thread(thread_id)
+    if thread.first_message is None:
+        return
+    messages = [
+        message for message in thread.by_author.get(thread.first_message.author, ()) if message.kind == COMMISSION
+    ]
+    treasury_reporting.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
+    if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
+        return
+    latest, body = messages[-1], messages[-1].body
+    if mailbox.tx.messages.list_thread(body["order"]) or mailbox.tx.messages.is_thread_deleted(body["order"]):
+        return  # this node placed the order, and what both sides signed outranks the seller's report
+    mailbox.tx.storefronts.add_order(body["order"], body["storefront"], mailbox.context.env.now_ms())
+    mailbox.tx.storefronts.save_commission(
+        CommissionRow(
+            latest.member_id,
+            body["order"],
+            mailbox.context.member_id,
+            body["storefront"],
+            body["number"],
+            body["currency"],
+            body["amount_minor"],
+            body["due"],
+            latest.sent_at_ms,
+            on_statement=body.get("on_statement", False),
+        )
+    )
+
+
+HANDLERS = {
+    COMMISSION: MessageHandler(
+        _validate_message, _handle_thread, lambda _: None, lambda _: False, treasury_reporting.check_message_date
+    )
+}

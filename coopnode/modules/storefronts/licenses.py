@@ -1,0 +1,284 @@
+"""Licenses that let a storefront display a seller's listings.
+
+License requests and rejections are sent as direct messages. To grant a license, the seller publishes a record in their
+catalog; to revoke it, they delete the record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import count
+
+from msgspec.structs import asdict
+
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.text import slugify
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.storefronts import operations, views
+from coopnode.modules.storefronts.rpc_schemas import (
+    GrantedLicense,
+    GrantLicense,
+    LicenseList,
+    LicenseRequestView,
+    LicenseView,
+    ListLicenses,
+    RejectLicenseRequest,
+    RequestLicense,
+    RevokeLicense,
+)
+from coopnode.modules.storefronts.sections import resolve_member
+from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus
+from coopnode.p2p.messaging.handlers import MessageHandler
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.commissions import LICENSE, LicenseRule
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+
+_KEY_PREFIX = "license/"
+_DEFAULT_NAME = "all members"
+"""Identifies the unnamed license for all members. It is not stored, so that pages can translate it."""
+_MAX_NAMED_MEMBERS = 3
+"""How many members are named in a generated license name."""
+LICENSE_NOTIFICATION_SIDE = "license"
+"""Distinguishes license notifications from order notifications."""
+REQUESTED, REJECTED = "requested", "rejected"
+"""Notification events for the seller and the requester respectively."""
+
+
+def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> tuple[GrantedLicense, PostCommit]:
+    """Let members show this member's listings in their storefronts, and mark their open requests as granted."""
+    member_ids = sorted({resolve_member(tx, context, member) for member in request.members})
+    if context.member_id in member_ids:
+        raise InvalidInputError("You do not need a license for your own products.")
+    name = " ".join(request.name.split()) or _generate_name(tx, context, CatalogReader(tx, context), member_ids)
+    if not slugify(name):
+        raise InvalidInputError("The license name must contain letters or digits.")
+    if request.until_ms is not None and request.until_ms < context.env.now_ms():
+        raise InvalidInputError("The license end date is in the past. Choose a later date.")
+    record = {
+        **asdict(request),
+        "kind": LICENSE,
+        "name": None if name == _DEFAULT_NAME else name,
+        "members": member_ids,
+        "category": [segment.strip() for segment in request.category.split(">")] if request.category else None,
+    }
+    post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), omit_empty(record))])
+    for row in _list_incoming_requests(tx, context):
+        if row.curator in member_ids or not member_ids:
+            tx.storefronts.set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
+    return GrantedLicense(get_publication_status(tx, context), name), post_commit
+
+
+def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> tuple[PublishResult, PostCommit]:
+    """Revoke a license to show this member's listings in storefronts."""
+    key = _make_key(request.name)
+    if own_records.get_own_record(tx, context, POLICY, key) is None:
+        raise NotFoundError("You have not granted a license with this name.")
+    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) -> LicenseList:
+    """Return the storefront licenses that this member has granted, and its incoming and outgoing requests."""
+    catalog = CatalogReader(tx, context)
+    policies = own_records.get_own_records(tx, context, POLICY)
+    rules = (records.decode_record(POLICY, key, value) for key, value in policies.items())
+    return LicenseList(
+        licenses=[_build_license_view(rule, catalog) for rule in rules if rule["kind"] == LICENSE],
+        incoming_requests=[
+            _build_request_view(row, row.curator, (), catalog) for row in _list_incoming_requests(tx, context)
+        ],
+        outgoing_requests=[
+            _build_request_view(
+                row, row.seller, SellerTerms(tx, context, row.seller).list_licenses_for(row.curator), catalog
+            )
+            for row in _list_outgoing_requests(tx, context)
+        ],
+    )
+
+
+def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> tuple[NamedMember, PostCommit]:
+    """Ask a seller for permission to show their listings in a storefront."""
+    seller = resolve_member(tx, context, request.member)
+    if seller == context.member_id:
+        raise InvalidInputError("You do not need a license for your own products.")
+    storefronts = views.list_storefronts(tx, context, context.member_id)
+    key = request.storefront or next((storefront.key for storefront in storefronts), "")
+    if not key:
+        raise InvalidInputError(
+            "Create a storefront first, so that the seller can see where their products will appear."
+        )
+    operations.require_own_storefront(tx, context, key)
+    mailbox = MessageBox(tx, context)
+    previous = next((row for row in _list_outgoing_requests(tx, context) if row.seller == seller), None)
+    thread_id = mailbox.create_thread_id(LICENSE, seller) if previous is None else previous.thread_id
+    body = omit_empty({"storefront": key, "text": request.text.strip()})
+    try:
+        mailbox.send(LICENSE, body, thread_id=thread_id, to=[messages.make_party_id(seller)])
+    except ProtocolError as error:
+        raise InvalidInputError(
+            "Cannot request the license: {detail}.", detail=error.detail, code=error.reason.value
+        ) from error
+    return CatalogReader(tx, context).get_named_member(seller), mailbox.post_commit
+
+
+def reject_license_request(
+    tx: Transaction, context: NodeContext, request: RejectLicenseRequest
+) -> tuple[NamedMember, PostCommit]:
+    """Reject a member's license request."""
+    curator, reason = resolve_member(tx, context, request.member), request.reason.strip()
+    thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
+    if thread_id is None:
+        raise NotFoundError("This member has no open license request.")
+    if not reason:
+        raise InvalidInputError("Enter a reason. It will be sent to the member.")
+    mailbox = MessageBox(tx, context)
+    mailbox.send(LICENSE, {"reason": reason}, thread_id=thread_id, to=[messages.make_party_id(curator)])
+    return CatalogReader(tx, context).get_named_member(curator), mailbox.post_commit
+
+
+def _list_incoming_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
+    """Return the storefront license requests that this member has received and not yet answered."""
+    rows = tx.storefronts.list_license_requests()
+    return [row for row in rows if row.seller == context.member_id and row.status is LicenseRequestStatus.OPEN]
+
+
+def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
+    return [row for row in tx.storefronts.list_license_requests() if row.curator == context.member_id]
+
+
+def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
+    """Name a storefront license after the members it is granted to, adding a number if the name is taken."""
+    names = (
+        ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or _DEFAULT_NAME
+    )
+    if not slugify(names):
+        names = "members"
+    policies = {
+        key: records.decode_record(POLICY, key, row)
+        for key, row in own_records.get_own_records(tx, context, POLICY).items()
+    }
+    candidates = (names if number == 1 else f"{names} {number}" for number in count(1))
+    return next(
+        candidate
+        for candidate in candidates
+        if policies.get(_make_key(candidate), {}).get("members", []) == member_ids
+        or _make_key(candidate) not in policies
+    )
+
+
+def _make_key(name: str) -> bytes:
+    return f"{_KEY_PREFIX}{slugify(name)}".encode()
+
+
+def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> LicenseView:
+    return LicenseView(
+        name=rule.get("name", _DEFAULT_NAME),
+        is_unnamed="name" not in rule,
+        members=list(map(catalog.get_named_member, rule.get("members", ()))),
+        commission_bp=rule.get("commission_bp", 0),
+        category=rule.get("category", []),
+        tag=rule.get("tag", ""),
+        skus=rule.get("skus", []),
+        countries=rule.get("countries", []),
+        until_ms=rule.get("until_ms"),
+    )
+
+
+def _build_request_view(
+    row: LicenseRequestRow, counterparty: bytes, rules: Iterable[LicenseRule], catalog: CatalogReader
+) -> LicenseRequestView:
+    return LicenseRequestView(
+        member=counterparty.hex(),
+        member_name=catalog.get_member_name(counterparty),
+        storefront=row.storefront,
+        text=row.text,
+        at_ms=row.at_ms,
+        status=row.status.value,
+        rejection_reason=row.rejection_reason,
+        licenses=[_build_license_view(rule, catalog) for rule in rules],
+    )
+
+
+# Message handling
+
+
+def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject a message that is neither a license request nor a response to one."""
+    if len(message.recipients) != 1 or (
+        first is not None and (first.parties != message.parties or first.kind != message.kind)
+    ):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a license request must be from one member to one other")
+    if message.starts_thread or (first is not None and first.author == message.author):
+        commissions.check_license_request(message.body)
+    else:
+        commissions.check_license_denial(message.body)
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Store the latest license request in a message thread, or its rejection if that came later."""
+    thread = mailbox.load_thread(thread_id)
+    if thread.first_message is None:
+        return
+    curator, seller = thread.first_message.author, thread.first_message.recipients[0]
+    requests, responses = thread.by_author.get(curator, ()), thread.by_author.get(seller, ())
+    if not requests:
+        return
+    latest = requests[-1]
+    is_rejected = bool(responses) and responses[-1].read_counts[0] >= len(requests)
+    request = LicenseRequestRow(
+        messages.get_party_member_id(seller),
+        messages.get_party_member_id(curator),
+        thread_id,
+        latest.body["storefront"],
+        latest.body.get("text", ""),
+        latest.sent_at_ms,
+        LicenseRequestStatus.REJECTED if is_rejected else LicenseRequestStatus.OPEN,
+        responses[-1].body["reason"] if is_rejected else "",
+    )
+    if mailbox.tx.storefronts.save_license_request(request):
+        _notify(mailbox, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
+
+
+def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None:
+    """Notify a seller of a storefront license request, or the requester of its rejection.
+
+    No web notification is created, because the admin page already shows both.
+    """
+    event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
+    if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
+        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
+            DeliveryChannel.WEB
+        }
+        now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
+        channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
+        mailbox.tx.notifications.withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
+        mailbox.tx.notifications.add(request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels)
+
+
+HANDLERS = {LICENSE: MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: True)}
+
+
+OPERATIONS = (
+    mutation(GrantLicense, grant_license),
+    mutation(RevokeLicense, revoke_license),
+    query(ListLicenses, list_licenses),
+    mutation(RequestLicense, request_license),
+    mutation(RejectLicenseRequest, reject_license_request),
+)

@@ -1,0 +1,161 @@
+"""RPC operations for managing this member's storefronts."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+
+from msgspec import convert
+
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import ListingSchema, PriceSchema
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.text import slugify
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.storefronts import addresses, views
+from coopnode.modules.storefronts.rpc_schemas import (
+    MAX_DOMAINS,
+    MAX_EMBED_ORIGINS,
+    DomainState,
+    DomainStatus,
+    GetStorefront,
+    ListStorefronts,
+    RemoveStorefront,
+    SavedKey,
+    SetStorefront,
+    StorefrontMonth,
+    StorefrontView,
+)
+from coopnode.modules.storefronts.schemas import StorefrontListResponse
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import SECTION, STOREFRONT
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.treasury.sales import to_month
+from coopnode.storage import Transaction
+
+_HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
+
+
+def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront) -> tuple[SavedKey, PostCommit]:
+    """Create or update a storefront."""
+    slug = request.storefront.strip() or slugify(request.name)
+    if not slug or slug != slugify(slug):
+        raise InvalidInputError(
+            "The storefront name must contain letters or digits, because its URL is derived from it."
+        )
+    context.check_name(tx, request.name)
+    if not request.name.strip():
+        require_own_storefront(tx, context, slug)
+    existing = own_records.get_own_record(tx, context, STOREFRONT, slug.encode())
+    record = {} if existing is None else records.decode_record(STOREFRONT, slug.encode(), existing)
+    updates = {
+        "name": request.name.strip() or None,
+        "text": request.text and request.text.strip(),
+        "color": request.color and parse_color(request.color),
+        "logo": request.logo,
+        "domain": request.domain and _parse_domain(tx, context, slug, request.domain),
+        "embed_origins": request.embed_origins and sorted(set(map(addresses.parse_origin, request.embed_origins))),
+    }
+    record |= {field: value for field, value in updates.items() if value is not None}
+    if len(record.get("embed_origins", ())) > MAX_EMBED_ORIGINS:
+        raise InvalidInputError("A storefront can be embedded in at most {limit} sites.", limit=MAX_EMBED_ORIGINS)
+    post_commit = own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), omit_empty(record))])
+    return SavedKey(get_publication_status(tx, context), slug), post_commit
+
+
+def _parse_domain(tx: Transaction, context: NodeContext, key: str, text: str) -> str:
+    domain, storefronts = (
+        addresses.parse_domain(text, context.config.public_url),
+        views.list_storefronts(tx, context, context.member_id),
+    )
+    taken = [storefront.domain for storefront in storefronts if storefront.domain and storefront.key != key]
+    if domain in taken:
+        raise InvalidInputError("This domain is already in use on this site.")
+    if len(taken) >= MAX_DOMAINS:
+        raise InvalidInputError("At most {limit} of your storefronts can have a domain.", limit=MAX_DOMAINS)
+    return domain
+
+
+def remove_storefront(
+    tx: Transaction, context: NodeContext, request: RemoveStorefront
+) -> tuple[PublishResult, PostCommit]:
+    """Delete a storefront and its sections. The listings are not affected."""
+    key = request.storefront
+    require_own_storefront(tx, context, key)
+    deletions = [
+        (SECTION, section_key, None)
+        for section_key in own_records.get_own_records(tx, context, SECTION)
+        if section_key.startswith(f"{key}/".encode())
+    ]
+    post_commit = own_records.publish_records(tx, context, [(STOREFRONT, key.encode(), None), *deletions])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def list_storefronts(tx: Transaction, context: NodeContext, request: ListStorefronts) -> StorefrontListResponse:
+    """List this member's storefronts."""
+    return StorefrontListResponse(storefronts=views.list_storefronts(tx, context, context.member_id))
+
+
+def get_storefront(tx: Transaction, context: NodeContext, request: GetStorefront) -> StorefrontView:
+    """Return a storefront's sections, including hidden items and why they are hidden."""
+    require_own_storefront(tx, context, request.storefront)
+    storefront = views.get_storefront(tx, context, context.member_id, request.storefront)
+    sections = views.resolve_sections(
+        tx, context, CatalogReader(tx, context), storefront, lambda listing: convert(listing, ListingSchema)
+    )
+    status = addresses.load_domain_status(context.data_dir, storefront.domain) or DomainStatus(
+        DomainState.NEEDS_HOST_APPROVAL if context.config.hosting_url else DomainState.PENDING
+    )
+    return StorefrontView(
+        storefront, sections, status if storefront.domain else None, _list_months(tx, context, storefront.key)
+    )
+
+
+def _list_months(tx: Transaction, context: NodeContext, key: str) -> list[StorefrontMonth]:
+    """Return a storefront's figures. A commission counts in the month of its order."""
+    months: dict[int, StorefrontMonth] = {}
+
+    def get_month(at_ms: int) -> StorefrontMonth:
+        return months.setdefault(to_month(at_ms), StorefrontMonth(to_month(at_ms)))
+
+    for day, visits, embed_views in tx.storefronts.list_views(key):
+        get_month(day * DAY_MS).visits += visits
+        get_month(day * DAY_MS).embed_views += embed_views
+    order_times = tx.storefronts.list_order_times(key)
+    for at_ms in order_times.values():
+        get_month(at_ms).orders += 1
+    earnings: Counter[tuple[int, str]] = Counter()
+    for row in tx.storefronts.list_commissions():
+        if row.curator == context.member_id and row.thread_id in order_times:
+            earnings[to_month(order_times[row.thread_id]), row.currency] += row.amount_minor
+    for (month, currency), amount_minor in sorted(earnings.items()):
+        months[month].earnings.append(PriceSchema.from_minor(amount_minor, currency))
+    return [months[month] for month in sorted(months, reverse=True)]
+
+
+def require_own_storefront(tx: Transaction, context: NodeContext, key: str) -> None:
+    """Raise NotFoundError if this member has no such storefront."""
+    if not key or own_records.get_own_record(tx, context, STOREFRONT, key.encode(errors="replace")) is None:
+        raise NotFoundError("Storefront not found.")
+
+
+def parse_color(text: str) -> int:
+    """Parse a hex color such as #12654a. Raises InvalidInputError."""
+    match = _HEX_COLOR.fullmatch(text.strip())
+    if match is None:
+        raise InvalidInputError("Enter the color as # followed by six hex digits, such as #12654a.")
+    return int(match[1], 16)
+
+
+OPERATIONS = (
+    mutation(SetStorefront, set_storefront),
+    mutation(RemoveStorefront, remove_storefront),
+    query(ListStorefronts, list_storefronts),
+    query(GetStorefront, get_storefront),
+)

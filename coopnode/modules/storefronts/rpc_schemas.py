@@ -1,0 +1,338 @@
+"""Requests and results of the RPC operations on storefronts, licenses and commissions.
+
+In requests, `storefront` is a URL slug, `section` a section's name or key, and `member` a member's name or ID prefix.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Generic, TypeVar
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.catalog.schemas import ListingSchema, PriceSchema
+from coopnode.common.i18n import Message
+from coopnode.common.rpc import RpcRequest
+from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
+
+ListingT = TypeVar("ListingT")
+MAX_DOMAINS, MAX_EMBED_ORIGINS = 5, 16
+"""Limits for each member and for each storefront, respectively."""
+
+# Storefronts
+
+
+class HiddenReason(StrEnum):
+    """Why buyers do not see a storefront item."""
+
+    DISCONTINUED = "discontinued"
+    UNLICENSED = "unlicensed"
+    NOT_REPLICATED = "not_replicated"
+
+
+class HiddenItemView(NamedMember):
+    """A storefront item that buyers do not see, with its seller."""
+
+    sku: str
+    title: str
+    reason: HiddenReason
+
+
+class StorefrontItemView(Struct, Generic[ListingT]):
+    """A storefront item with the seller's current listing."""
+
+    listing: ListingT
+    quantity: int
+    note: str
+    commission_bp: int
+
+
+class StorefrontSectionView(Struct, Generic[ListingT]):
+    """A storefront section with its visible and hidden items."""
+
+    key: str
+    name: str
+    text: str
+    position: int | None
+    is_bundle: bool
+    relation: str
+    """How the items relate to `related_listing`; empty if there is none."""
+    related_listing: ListingRefSchema | None
+    items: list[StorefrontItemView[ListingT]]
+    hidden_items: list[HiddenItemView]
+
+
+class DomainState(StrEnum):
+    """Whether a storefront's domain has a certificate."""
+
+    PENDING = "pending"
+    ACTIVE = "active"
+    FAILED = "failed"
+    NEEDS_HOST_APPROVAL = "needs_host_approval"
+    NEEDS_PROXY = "needs_proxy"
+    """Automatic HTTPS is off on the node that serves the domain, so its reverse proxy needs the certificate."""
+
+
+class DomainStatus(Struct, frozen=True):
+    """The state of a storefront's domain, and what is wrong with it."""
+
+    state: DomainState
+    problem: Message | None = None
+
+
+class StorefrontMonth(Struct):
+    """A storefront's figures for one month."""
+
+    month: int
+    """Written as YYYYMM."""
+    visits: int = 0
+    """Arrivals from other sites. The same person counts each time, because visitors are not recognized."""
+    embed_views: int = 0
+    orders: int = 0
+    earnings: list[PriceSchema] = []
+    """Commissions, pending or due, by currency."""
+
+
+class StorefrontView(Struct):
+    """One of this member's storefronts with its sections."""
+
+    storefront: StorefrontSchema
+    sections: list[StorefrontSectionView[ListingSchema]]
+    domain_status: DomainStatus | None
+    months: list[StorefrontMonth]
+    """Newest first."""
+
+
+class EmbedSnippet(Struct):
+    """The HTML that embeds a storefront, and the sites on which it works."""
+
+    html: str
+    origins: list[str]
+
+
+class SavedKey(PublishResult):
+    """The key of the storefront or section that was saved."""
+
+    key: str
+
+
+class ListStorefronts(RpcRequest[StorefrontListResponse], tag="storefront.list"):
+    """List this member's storefronts."""
+
+
+class GetStorefront(RpcRequest[StorefrontView], tag="storefront.show"):
+    """Get one of this member's storefronts, including hidden items."""
+
+    storefront: str
+
+
+class SetStorefront(RpcRequest[SavedKey], tag="storefront.set"):
+    """Create or update a storefront. None leaves a field unchanged, and an empty value clears it."""
+
+    name: str = ""
+    """May be empty if `storefront` exists."""
+    storefront: str = ""
+    """Defaults to the slugified name."""
+    text: str | None = None
+    color: str | None = None
+    """Written as #12654a."""
+    logo: bytes | None = None
+    """SHA-256 of a stored image."""
+    domain: str | None = None
+    embed_origins: tuple[str, ...] | None = None
+    """Addresses of the sites that may embed it."""
+
+
+class GetEmbedSnippet(RpcRequest[EmbedSnippet], tag="storefront.embed"):
+    """Get the HTML that embeds a storefront, one of its sections or one of its products in another site."""
+
+    storefront: str
+    site_url: str = ""
+    """The node's address if it has no `public_url`."""
+    section: str = ""
+    product: tuple[str, ...] = ()
+    """Member and SKU."""
+
+
+class RemoveStorefront(RpcRequest[PublishResult], tag="storefront.remove"):
+    """Remove a storefront and its sections."""
+
+    storefront: str
+
+
+# Sections
+
+
+class SetSection(RpcRequest[SavedKey], tag="storefront.section.set"):
+    """Create or update a storefront section. None leaves a field unchanged, and an empty value clears it."""
+
+    storefront: str
+    name: str
+    section: str = ""
+    """The section to update. Defaults to the one called `name`, if any."""
+    text: str | None = None
+    position: int | None = None
+    """-1 clears it."""
+    is_bundle: bool | None = None
+    related_listing: tuple[str, ...] | None = None
+    """Member and SKU."""
+    relation: str = ""
+    """How the items relate to `related_listing`. Defaults to accessories."""
+
+
+class RemoveSection(RpcRequest[PublishResult], tag="storefront.section.remove"):
+    """Remove a section from a storefront."""
+
+    storefront: str
+    section: str
+
+
+class AddSectionItem(RpcRequest[SavedKey], tag="storefront.item.add"):
+    """Add a listing to a storefront section, or update its quantity and note."""
+
+    storefront: str
+    section: str
+    member: str
+    sku: str
+    quantity: int = 1
+    note: str = ""
+
+
+class RemoveSectionItem(RpcRequest[SavedKey], tag="storefront.item.remove"):
+    """Remove a listing from a storefront section."""
+
+    storefront: str
+    section: str
+    member: str
+    sku: str
+
+
+# Licenses
+
+
+class LicenseView(Struct):
+    """A seller's permission to show their listings in storefronts. Empty filters match everything."""
+
+    name: str
+    is_unnamed: bool
+    """Whether this is the default license for all members, whose `name` the seller did not choose."""
+    members: list[NamedMember]
+    commission_bp: int
+    category: list[str]
+    tag: str
+    skus: list[str]
+    countries: list[str]
+    until_ms: int | None
+
+
+class LicenseRequestView(NamedMember):
+    """A storefront license request, with the member who sent or received it."""
+
+    storefront: str
+    text: str
+    at_ms: int
+    status: str
+    """A `LicenseRequestStatus` value."""
+    rejection_reason: str
+    licenses: list[LicenseView]
+    """For outgoing requests: the seller's licenses that cover this member."""
+
+
+class LicenseList(Struct):
+    """The storefront licenses that this member has granted, and license requests."""
+
+    licenses: list[LicenseView]
+    incoming_requests: list[LicenseRequestView]
+    """Open requests only."""
+    outgoing_requests: list[LicenseRequestView]
+
+
+class GrantedLicense(PublishResult):
+    """The name of the license that was granted."""
+
+    name: str
+
+
+class ListLicenses(RpcRequest[LicenseList], tag="storefront.license.list"):
+    """List the storefront licenses that this member has granted, and license requests."""
+
+
+class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
+    """Let other members show this member's listings in their storefronts. Empty filters match all listings."""
+
+    name: str = ""
+    """Reusing a name replaces that license. Defaults to the names of `members`."""
+    members: tuple[str, ...] = ()
+    commission_bp: int = 0
+    category: str = ""
+    """A category path, such as "Food > Bread"."""
+    tag: str = ""
+    skus: tuple[str, ...] = ()
+    countries: tuple[str, ...] = ()
+    until_ms: int | None = None
+
+
+class RevokeLicense(RpcRequest[PublishResult], tag="storefront.license.revoke"):
+    """Revoke a storefront license. Commissions on existing quotes remain due."""
+
+    name: str
+
+
+class RequestLicense(RpcRequest[NamedMember], tag="storefront.license.request"):
+    """Ask a seller for permission to show their listings in a storefront."""
+
+    member: str
+    storefront: str = ""
+    """Defaults to the first one."""
+    text: str = ""
+
+
+class RejectLicenseRequest(RpcRequest[NamedMember], tag="storefront.license.reject"):
+    """Reject a member's license request."""
+
+    member: str
+    reason: str
+
+
+# Commissions
+
+
+class CommissionSummary(NamedMember):
+    """The commissions between this member and another in one month and currency."""
+
+    month: int
+    """Written as YYYYMM."""
+    order_count: int
+    pending: PriceSchema
+    """For goods that have not been delivered yet."""
+    due: PriceSchema
+    paid: PriceSchema
+    on_statement: PriceSchema
+    """The part of `due` that is settled through the co-op's monthly billing statement."""
+    outstanding: PriceSchema
+
+
+class CommissionList(Struct):
+    """Commissions earned and owed, newest first."""
+
+    earned: list[CommissionSummary]
+    owed: list[CommissionSummary]
+
+
+class CommissionPayment(NamedMember):
+    """The result of marking commissions as paid: the other member and the number of orders affected."""
+
+    order_count: int
+
+
+class ListCommissions(RpcRequest[CommissionList], tag="storefront.earnings"):
+    """List commissions earned and owed."""
+
+
+class MarkCommissionsPaid(RpcRequest[CommissionPayment], tag="storefront.mark_paid"):
+    """Mark all commissions due from a member as paid."""
+
+    member: str
+    owed: bool = False
+    """Mark those due to the member instead."""

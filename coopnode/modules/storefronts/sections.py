@@ -1,0 +1,210 @@
+"""RPC operations for storefront sections and their items.
+
+Another seller's listing can be added only with their license. Other nodes also hide unlicensed listings.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from typing import Any
+
+from coopnode.catalog import member_names
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.schemas import Json
+from coopnode.common.text import slugify
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.storefronts import embeds, guides, operations, views
+from coopnode.modules.storefronts.rpc_schemas import (
+    AddSectionItem,
+    EmbedSnippet,
+    GetEmbedSnippet,
+    RemoveSection,
+    RemoveSectionItem,
+    SavedKey,
+    SetSection,
+)
+from coopnode.modules.storefronts.views import StorefrontSection
+from coopnode.protocol.catalog.records import SECTION
+from coopnode.protocol.limits import MAX_KEY_BYTES
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.storage import Transaction
+
+MAX_SECTION_ITEMS = 64
+UNLICENSED = "unlicensed"
+"""Error code for a listing that the storefront has no license for."""
+_HASH_KEY_CHARS = 12
+
+
+def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> tuple[SavedKey, PostCommit]:
+    """Create or update a storefront section, and add the products that its text newly links to."""
+    operations.require_own_storefront(tx, context, request.storefront)
+    related = request.related_listing
+    if related and len(related) != 2:
+        raise InvalidInputError("Specify a product by member and SKU.")
+    if not slugify(request.name):
+        raise InvalidInputError("The section name must contain letters or digits.")
+    existing = _find_section(tx, context, request.storefront, request.section or request.name)
+    if request.section and existing is None:
+        raise NotFoundError("This storefront has no such section.")
+    record = {} if existing is None else dict(existing.record)
+    updates = {
+        "name": " ".join(request.name.split()),
+        "text": request.text and request.text.strip(),
+        "position": "" if request.position == -1 else request.position,
+        "is_bundle": request.is_bundle,
+    }
+    record |= {field: value for field, value in updates.items() if value is not None}
+    linked_before = guides.list_inline_products("" if existing is None else existing.record.get("text", ""))
+    for member, sku in guides.list_inline_products(request.text or ""):
+        seller, items = bytes.fromhex(member), record.get("items", [])
+        if (member, sku) not in linked_before and [seller, sku] not in (item[:2] for item in items):
+            record["items"] = _put_item(tx, context, items, [seller, sku, 1, ""])
+    if related:
+        seller, sku = resolve_member(tx, context, related[0]), related[1]
+        if [seller, sku] != record.get("related_listing"):
+            _require_listing(tx, context, seller, sku)
+        record |= {"related_listing": [seller, sku], "relation": request.relation or "accessory"}
+    elif related is not None:
+        record |= {"related_listing": None, "relation": None}
+    key = _make_key(request.storefront, request.name) if existing is None else existing.key
+    return _save_section(tx, context, request.storefront, key, record)
+
+
+def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection) -> tuple[PublishResult, PostCommit]:
+    """Delete a section from a storefront."""
+    key = _require_section(tx, context, request.storefront, request.section).key
+    post_commit = own_records.publish_records(tx, context, [(SECTION, f"{request.storefront}/{key}".encode(), None)])
+    return PublishResult(get_publication_status(tx, context)), post_commit
+
+
+def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> tuple[SavedKey, PostCommit]:
+    """Add a listing to a storefront section, or update it there.
+
+    Raises InvalidInputError if its seller has not licensed it for this storefront.
+    """
+    section = _require_section(tx, context, request.storefront, request.section)
+    row = [resolve_member(tx, context, request.member), request.sku, request.quantity, request.note.strip()]
+    items = _put_item(tx, context, section.items, row)
+    return _save_section(tx, context, request.storefront, section.key, {**section.record, "items": items})
+
+
+def _put_item(tx: Transaction, context: NodeContext, items: list[list[Any]], row: list[Any]) -> list[list[Any]]:
+    _require_license(tx, context, row[0], row[1])
+    items = [row if item[:2] == row[:2] else item for item in items]  # keep its position
+    items += [] if row in items else [row]
+    if len(items) > MAX_SECTION_ITEMS:
+        raise InvalidInputError(
+            "A section can hold at most {limit} products. Create another section.", limit=MAX_SECTION_ITEMS
+        )
+    return items
+
+
+def _require_license(tx: Transaction, context: NodeContext, seller: bytes, sku: str) -> None:
+    listing = _require_listing(tx, context, seller, sku)
+    if SellerTerms(tx, context, seller).get_commission_bp(context.member_id, sku, listing) is None:
+        raise InvalidInputError(
+            "{name} has not licensed this product to you. Request a license first.",
+            name=CatalogReader(tx, context).get_member_name(seller),
+            code=UNLICENSED,
+        )
+
+
+def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSnippet) -> EmbedSnippet:
+    """Return the HTML that embeds a storefront, a section or a product. Raises NotFoundError or InvalidInputError."""
+    operations.require_own_storefront(tx, context, request.storefront)
+    storefront, product = views.get_storefront(tx, context, context.member_id, request.storefront), ""
+    section = request.section and _require_section(tx, context, storefront.key, request.section).key
+    if request.product:
+        if len(request.product) != 2:
+            raise InvalidInputError("Specify a product by member and SKU.")
+        seller, sku = resolve_member(tx, context, request.product[0]), request.product[1]
+        _require_license(tx, context, seller, sku)
+        product = f"{seller.hex()}:{sku}"
+    site_url = context.config.public_url.rstrip("/") or request.site_url
+    if not site_url:
+        raise InvalidInputError("Your site has no public address yet. Set one in the settings first.")
+    html = embeds.build_snippet(site_url, storefront, section=section, product=product)
+    return EmbedSnippet(html, list(storefront.embed_origins))
+
+
+def remove_section_item(
+    tx: Transaction, context: NodeContext, request: RemoveSectionItem
+) -> tuple[SavedKey, PostCommit]:
+    """Remove a listing from a storefront section."""
+    section = _require_section(tx, context, request.storefront, request.section)
+    # The seller may have left the co-op, in which case lookup by name fails.
+    sellers = {item[0].hex(): item[0] for item in section.items if item[1] == request.sku}
+    seller = sellers.get(request.member) or resolve_member(tx, context, request.member)
+    items = [item for item in section.items if item[:2] != [seller, request.sku]]
+    if len(items) == len(section.items):
+        raise NotFoundError("This product is not in this section.")
+    return _save_section(tx, context, request.storefront, section.key, {**section.record, "items": items})
+
+
+def resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    """Resolve a name or ID prefix to a member ID. Raises NotFoundError or InvalidInputError."""
+    catalog, roster = CatalogReader(tx, context), context.require_membership().roster
+    return member_names.resolve_member(
+        text, [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current], "coopnode coop roster"
+    )
+
+
+def _require_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection:
+    """Return a storefront section by name or key. Raises NotFoundError."""
+    operations.require_own_storefront(tx, context, storefront_key)
+    existing = _find_section(tx, context, storefront_key, section)
+    if existing is None:
+        raise NotFoundError("This storefront has no such section.")
+    return existing
+
+
+def _require_listing(tx: Transaction, context: NodeContext, seller: bytes, sku: str) -> Json:
+    listing = SellerTerms(tx, context, seller).get_listing(sku)
+    if listing is None:
+        raise NotFoundError(
+            "{seller} has no product with SKU '{sku}'.",
+            seller=CatalogReader(tx, context).get_member_name(seller),
+            sku=truncate_input(sku),
+        )
+    return listing
+
+
+def _find_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection | None:
+    sections = views.load_sections(tx, context, context.member_id, storefront_key)
+    needle = " ".join(section.split()).casefold()
+    return next(
+        (candidate for candidate in sections if needle in (candidate.key, candidate.record["name"].casefold())), None
+    )
+
+
+def _save_section(
+    tx: Transaction, context: NodeContext, storefront_key: str, section_key: str, record: Mapping[str, Any]
+) -> tuple[SavedKey, PostCommit]:
+    key = f"{storefront_key}/{section_key}".encode()
+    post_commit = own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
+    return SavedKey(get_publication_status(tx, context), section_key), post_commit
+
+
+def _make_key(storefront_key: str, name: str) -> str:
+    """Derive a storefront section's key from its name, using a short hash if the slug is too long."""
+    slug = slugify(name)
+    if len(f"{storefront_key}/{slug}".encode()) <= MAX_KEY_BYTES:
+        return slug
+    return hashlib.sha256(slug.encode()).hexdigest()[:_HASH_KEY_CHARS]
+
+
+OPERATIONS = (
+    query(GetEmbedSnippet, get_embed_snippet),
+    mutation(SetSection, set_section),
+    mutation(RemoveSection, remove_section),
+    mutation(AddSectionItem, add_section_item),
+    mutation(RemoveSectionItem, remove_section_item),
+)

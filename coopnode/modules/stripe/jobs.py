@@ -1,0 +1,293 @@
+"""Keep orders in step with the seller's Stripe account: create payment links, and record what was paid and paid back.
+
+There is one procedure, which compares an order's events with what Stripe's API says now. Polling, webhooks and order
+changes only decide when it runs. A payment is therefore never taken from a webhook's word, and a run that is repeated
+or cut short by a crash is harmless:
+
+- A Checkout page can be paid only after its link is committed as an order event, so every payable page is known.
+- Payments, refunds and chargebacks are recorded under Stripe's IDs, which the order accepts once.
+- A refund request is stored before Stripe is called, and its key is looked for among Stripe's refunds first.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
+from coopnode.core.jobs import JobKind, JobResult
+from coopnode.core.post_commit import PostCommit
+from coopnode.modules.stripe import account as stripe_account
+from coopnode.modules.stripe.account import STRIPE_JOB, PaymentTask, StripeFailure, update_task
+from coopnode.modules.stripe.models import (
+    CheckoutSession,
+    SessionState,
+    StripeCallError,
+    StripeDispute,
+    StripeRefund,
+)
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders import payments
+from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.payments import recording, status
+from coopnode.sales.payments.recording import ReportedTransaction
+from coopnode.storage import Transaction
+from coopnode.storage.tables.jobs import JobRow
+
+if TYPE_CHECKING:
+    from coopnode.modules.stripe.gateway import StripeGateway
+
+MIN_INTERVAL_MS, MAX_INTERVAL_MS = 5_000, 30 * 60_000
+"""An order that awaits a payment or a retry is checked after a tenth of the time since it changed, within these."""
+FOLLOW_UP_MS = 180 * DAY_MS
+"""How long a paid order is still checked for refunds and chargebacks. Buyers usually have 120 days to dispute."""
+MAX_LINKS_PER_ORDER = 20
+"""Keeps a buyer from using up the seller's messages for the order, which are needed to record payments."""
+RETRY_DELAYS_S = (*12 * [5], 60)
+"""The shortest waits after a failure."""
+_MAX_ERROR_CHARS = 300
+
+
+class StripeReconciler:
+    """Checks orders with Stripe."""
+
+    def __init__(self, host: NodeHost) -> None:
+        self._host = host
+
+    async def run_job(self, job: JobRow) -> JobResult:
+        """Check an order, and return when to do so again."""
+        task, cause = stripe_account.decode_task(job), None
+        try:
+            sessions, is_waiting = await self._reconcile(task)
+        except (StripeCallError, NodeError) as failure:
+            sessions, is_waiting, cause = [], True, stripe_account.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
+        now_ms = self._host.context.env.now_ms()
+        age_ms = now_ms - task.changed_ms
+        if is_waiting:
+            return JobResult(cause, next_ms=now_ms + min(max(age_ms // 10, MIN_INTERVAL_MS), MAX_INTERVAL_MS))
+        if age_ms < FOLLOW_UP_MS and any(session.state is SessionState.PAID for session in sessions):
+            return JobResult(next_ms=now_ms + max(age_ms // 30, DAY_MS))
+        await self._host.write(_stop_checking, job)
+        return JobResult()
+
+    async def _reconcile(self, task: PaymentTask) -> tuple[list[CheckoutSession], bool]:
+        """Bring one order up to date. Return its sessions, and whether any outcome is still expected."""
+        order = await self._load(task)
+        links = status.list_payment_links(order)
+        if not links and status.get_link_request(order) is None:
+            return [], False
+        gateway = await self._connect()
+        sessions, refunds, disputes = [], {}, []
+        for session_id in dict.fromkeys(link.payment_id for link in links):
+            session = await asyncio.to_thread(gateway.get_session, session_id)
+            if session.state is SessionState.OPEN and not _is_payable(order, session):
+                session = await asyncio.to_thread(gateway.expire_session, session_id)
+            if session.state is SessionState.PAID:
+                payment = ReportedTransaction(
+                    session_id, session.amount_minor, session.currency, PaymentKind.STRIPE.value
+                )
+                await self._write(recording.record_payment, task.thread_id, payment)
+                refunds[session] = await asyncio.to_thread(gateway.list_refunds, session)
+                await self._write(_record_refunds, task.thread_id, refunds[session])
+                disputes += await asyncio.to_thread(gateway.list_disputes, session)
+            sessions.append(session)
+        if disputes:
+            await self._write(_record_disputes, task.thread_id, disputes)
+        if task.refund_key:
+            await self._refund(gateway, task, order.currency, refunds)
+        await self._send_link(gateway, task, sessions)
+        is_pending = any(_is_pending(refund) for listed in refunds.values() for refund in listed)
+        is_pending |= any(dispute.is_open for dispute in disputes)
+        return sessions, is_pending or any(
+            session.state in (SessionState.OPEN, SessionState.PROCESSING) for session in sessions
+        )
+
+    async def _send_link(self, gateway: StripeGateway, task: PaymentTask, sessions: Sequence[CheckoutSession]) -> None:
+        """Answer the buyer's request for a payment link. At most one page of an order is open at a time."""
+        order = await self._load(task)
+        if status.get_link_request(order) is None or len(status.list_payment_links(order)) >= MAX_LINKS_PER_ORDER:
+            return
+        if any(session.state is SessionState.PROCESSING for session in sessions):
+            return  # another page would invite paying twice
+        session = next((session for session in sessions if session.state is SessionState.OPEN), None)
+        if session is None:
+            title = f"{self._host.context.config.name} {order.number or (order.quote or {})['payment_reference']}"
+            session = await asyncio.to_thread(
+                gateway.create_session,
+                task.thread_id.hex(),
+                title,
+                order.balance_due_minor,
+                order.currency,
+                self._get_return_url(order),
+            )
+        body = {
+            "event": OrderEventKind.PAYMENT_LINK.value,
+            "amount_minor": session.amount_minor,
+            "payment_id": session.session_id,
+            "until_ms": session.until_ms,
+            "url": session.url,
+        }
+        await self._write(recording.send_seller_event, task.thread_id, order, body)
+
+    async def _refund(
+        self,
+        gateway: StripeGateway,
+        task: PaymentTask,
+        currency: str,
+        refunds: dict[CheckoutSession, list[StripeRefund]],
+    ) -> None:
+        """Carry out what is left of the seller's refund request, newest payment first, and add to *refunds*."""
+
+        def list_own() -> list[StripeRefund]:
+            return [refund for listed in refunds.values() for refund in listed if refund.key == task.refund_key]
+
+        error = ""
+        for session, listed in reversed(refunds.items()):
+            remaining_minor = task.refund_minor - sum(refund.amount_minor for refund in list_own())
+            available_minor = session.amount_minor - sum(refund.amount_minor for refund in listed if not refund.failure)
+            amount_minor = min(remaining_minor, available_minor)
+            if (
+                amount_minor <= 0
+                or session.currency != currency
+                or any(refund.key == task.refund_key for refund in listed)
+            ):
+                continue
+            try:
+                listed.append(
+                    await asyncio.to_thread(
+                        gateway.create_refund, task.thread_id.hex(), session, amount_minor, task.refund_key
+                    )
+                )
+            except StripeCallError as failure:
+                if not failure.is_final:
+                    raise
+                error = str(failure)[:_MAX_ERROR_CHARS]
+                break
+            await self._write(_record_refunds, task.thread_id, listed)
+        own = list_own()
+        if any(map(_is_pending, own)):
+            return
+        if sum(refund.amount_minor for refund in own if refund.has_succeeded) < task.refund_minor:
+            error = error or next((refund.failure for refund in own if refund.failure), "charge_already_refunded")
+        await self._write(
+            lambda mailbox: update_task(mailbox, task.thread_id, refund_key="", refund_minor=0, refund_error=error)
+        )
+
+    def _get_return_url(self, order: OrderState) -> str:
+        requested = str((order.request or {}).get("return_url", ""))
+        if re.fullmatch(r"https?://[^\s?#]+", requested):
+            return requested
+        return (self._host.context.config.public_url.rstrip("/") or self._host.url) + stripe_account.RETURN_PATH
+
+    async def _connect(self) -> StripeGateway:
+        credentials = await self._host.read(lambda tx: stripe_account.load_credentials(tx, self._host.context))
+        if credentials is None:
+            raise StripeCallError(StripeFailure.UNAUTHORIZED)
+        try:
+            module = await asyncio.to_thread(import_module, "coopnode.modules.stripe.gateway")
+        except ImportError as error:
+            raise NodeError(
+                "Card payments need the Stripe library. Install it: pip install 'coopnode[stripe]'"
+            ) from error
+        gateway: StripeGateway = module.StripeGateway(credentials.api_key)
+        return gateway
+
+    async def _load(self, task: PaymentTask) -> OrderState:
+        def load(tx: Transaction) -> OrderState:
+            mailbox = MessageBox(tx, self._host.context)
+            if not mailbox.can_auto_reply:
+                raise NodeError("This node cannot send messages at the moment.")
+            return recording.load_sale(mailbox, task.thread_id)
+
+        return await self._host.read(load)
+
+    async def _write(self, function: Callable[..., object], *args: Any) -> None:
+        """Call `function(mailbox, *args)` in a write transaction."""
+
+        def action(tx: Transaction) -> tuple[None, PostCommit]:
+            mailbox = MessageBox(tx, self._host.context)
+            function(mailbox, *args)
+            return None, mailbox.post_commit
+
+        await self._host.run_action(action)
+
+
+def _is_payable(order: OrderState, session: CheckoutSession) -> bool:
+    """Return whether an open page charges exactly what the order still needs."""
+    is_chosen = status.get_payment_kind(order) is PaymentKind.STRIPE
+    return is_chosen and (session.amount_minor, session.currency) == (order.balance_due_minor, order.currency)
+
+
+def _is_pending(refund: StripeRefund) -> bool:
+    return not refund.has_succeeded and not refund.failure
+
+
+def _record_refunds(mailbox: MessageBox, thread_id: bytes, refunds: Sequence[StripeRefund]) -> None:
+    """Record the refunds that have succeeded, and reverse those that were recorded and have since failed."""
+    for refund in sorted(refunds, key=lambda refund: refund.has_succeeded):  # reversals make room for new refunds
+        transaction = ReportedTransaction(
+            refund.refund_id, refund.amount_minor, refund.currency, PaymentKind.STRIPE.value
+        )
+        if refund.has_succeeded:
+            recording.record_refund(mailbox, thread_id, transaction)
+        elif refund.failure and payments.has_payment(recording.load_sale(mailbox, thread_id), refund.refund_id):
+            reversal = replace(transaction, payment_id=f"{refund.refund_id}/failed", amount_minor=-refund.amount_minor)
+            if recording.record_refund(mailbox, thread_id, reversal):
+                update_task(mailbox, thread_id, refund_error=refund.failure)
+
+
+def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[StripeDispute]) -> None:
+    """Record each chargeback as a reversed payment, and as a payment again once the seller has won."""
+    for dispute in disputes:
+        order = recording.load_sale(mailbox, thread_id)
+        recorded = next((payment for payment in order.payments if payment.payment_id == dispute.dispute_id), None)
+        if dispute.is_charged_back:
+            # A bank may also take back what was already refunded, but an order cannot hold less than nothing.
+            is_foreign = dispute.currency != order.currency
+            held_minor = (
+                order.foreign_balances.get(dispute.currency, 0)
+                if is_foreign
+                else order.paid_minor - order.refunded_minor
+            )
+            payment_id, amount_minor = dispute.dispute_id, -min(dispute.amount_minor, max(held_minor, 0))
+        else:
+            payment_id, amount_minor = f"{dispute.dispute_id}/won", 0 if recorded is None else -recorded.amount_minor
+        if amount_minor:
+            transaction = ReportedTransaction(payment_id, amount_minor, dispute.currency, PaymentKind.STRIPE.value)
+            recording.record_payment(mailbox, thread_id, transaction)
+    task, is_open = stripe_account.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
+    if is_open or task.refund_error == StripeFailure.DISPUTED:
+        update_task(mailbox, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
+
+
+def _stop_checking(tx: Transaction, job: JobRow) -> None:
+    tx.jobs.delete(job_id=job.job_id, revision=job.revision)
+    stripe_account.delete_unused_credentials(tx)
+
+
+def _discard(tx: Transaction, _context: NodeContext, job: JobRow) -> None:
+    if stripe_account.decode_task(job).refund_key:
+        raise NodeError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
+    _stop_checking(tx, job)
+
+
+JOB_KINDS = (
+    JobKind(
+        STRIPE_JOB,
+        Message("Card payment check"),
+        lambda host, job: StripeReconciler(host).run_job(job),
+        RETRY_DELAYS_S,
+        max_workers=3,
+        never_gives_up=True,
+        discard=_discard,
+    ),
+)

@@ -1,0 +1,184 @@
+"""Open, change, move and erase trade accounts.
+
+Both sides derive an account from the same direct messages, so a node that is restored from a backup gets it back from
+the other side. See protocol/spec/trade-accounts.md.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.core.context import NodeContext
+from coopnode.modules.companies.company_keys import load_company_seed, load_transfer_seed
+from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.crypto.keys import derive_public_key
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.trade_accounts import (
+    TRADE_ACCOUNT,
+    AccountStatus,
+    TradeMessageType,
+    sign_company_message,
+)
+from coopnode.sales.orders import loading
+from coopnode.storage import Transaction
+
+ACCOUNT_HOOKS: list[Callable[[MessageBox, TradeAccountRow, TradeAccountRow | None], None]] = []
+"""Called on the seller's node with an account and its previous state, after its terms or its home node have changed."""
+DECLINED_RETENTION_DAYS = 90
+OPTIONAL_TERMS = ("exemption_reason", "monthly_invoice", "price_list", "vat_id_verified")
+
+
+@dataclass(frozen=True, slots=True)
+class CompanyCredentials:
+    """What a home node needs to speak for a company."""
+
+    customer_id: bytes
+    seed: bytes
+    """The Ed25519 private key."""
+    sequence: int
+    """How often the company has moved."""
+    transfer_seed: bytes
+
+
+def load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCredentials:
+    """Return what this node needs to speak for a company. Raises NodeError."""
+    return CompanyCredentials(
+        company.customer_id,
+        load_company_seed(context, company),
+        company.home_sequence,
+        load_transfer_seed(context, company),
+    )
+
+
+def find_order_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
+    """Return the buyer's account with the seller, whatever its status. None unless the order is from its home node."""
+    customer_id, seller = loading.get_customer_id(mailbox, order), get_party_member_id(order.seller)
+    account = None if customer_id is None else mailbox.tx.trade_accounts.get(seller, customer_id)
+    return account if account is not None and account.home == get_party_member_id(order.buyer) else None
+
+
+def find_approved_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
+    """Like `find_order_account`, but None unless the account is approved."""
+    account = find_order_account(mailbox, order)
+    return account if account is not None and account.status == AccountStatus.APPROVED else None
+
+
+def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:
+    """Return whether a customer is this node's member or one of its companies."""
+    return customer_id == mailbox.context.member_id or mailbox.tx.companies.find(customer_id) is not None
+
+
+def send_application(
+    mailbox: MessageBox, seller: bytes, details: Mapping[str, Any], company: CompanyCredentials | None = None
+) -> bool:
+    """Apply to a seller for a company, or for this node's member. Returns False if an account exists or is pending."""
+    account = mailbox.tx.trade_accounts.get(seller, company.customer_id if company else mailbox.context.member_id)
+    if account is not None and account.status != AccountStatus.DECLINED:
+        return False
+    previous = 0 if account is None else max(account.application_revision, account.answered_revision)
+    _send_to_seller(mailbox, seller, TradeMessageType.APPLICATION, previous, company, details)
+    return True
+
+
+def announce_move(mailbox: MessageBox, seller: bytes, company: CompanyCredentials) -> None:
+    """Tell a seller that this node claims a company's account or, if it is the home already, has a new key."""
+    _send_to_seller(mailbox, seller, TradeMessageType.MOVE, 0, company, None)
+
+
+def announce_import(mailbox: MessageBox, former_home: bytes, company: CompanyCredentials) -> None:
+    """Tell the node that exported a company that this node has imported it."""
+    _send_to_seller(mailbox, former_home, TradeMessageType.IMPORT, 0, company, None)
+
+
+def send_instruction(
+    mailbox: MessageBox, account: TradeAccountRow, message_type: TradeMessageType, **fields: bytes
+) -> None:
+    """As a company's home node, send the seller a `confirm` or `close` message."""
+    body = _start_body(mailbox, message_type, account.customer_id, 0) | fields
+    thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, account.seller)
+    mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(account.seller)], seat=1)
+
+
+def run_hooks(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow | None) -> None:
+    """Call `ACCOUNT_HOOKS`."""
+    for hook in ACCOUNT_HOOKS:
+        hook(mailbox, account, previous)
+
+
+def send_terms(mailbox: MessageBox, account: TradeAccountRow) -> None:
+    """Send the status, terms and note of *account*, which also stores them. Raises InvalidInputError."""
+    body = {
+        "application": max(account.application_revision, account.answered_revision),
+        "status": str(account.status),
+        "currency": account.currency,
+        "credit_limit_minor": account.credit_limit_minor,
+        "payment_days": account.payment_days,
+    }
+    for name in OPTIONAL_TERMS:
+        if value := getattr(account, name):
+            body[name] = value if isinstance(value, str) else True
+    private = {"text": account.note} if account.note else None
+    send_to_customer(mailbox, account, TradeMessageType.TERMS, account.terms_revision, body, private)
+
+
+def send_to_customer(
+    mailbox: MessageBox,
+    account: TradeAccountRow,
+    message_type: TradeMessageType,
+    previous_revision: int,
+    fields: Mapping[str, Any],
+    private: Mapping[str, Any] | None = None,
+) -> None:
+    """Send one of the seller's messages. Raises InvalidInputError."""
+    body = {**_start_body(mailbox, message_type, account.customer_id, previous_revision), **fields}
+    thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, get_party_member_id(account.party))
+    try:
+        mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[account.party], private=private)
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail, code=error.reason.value) from error
+
+
+def load_details(account: TradeAccountRow) -> dict[str, Any]:
+    """Return the valid fields of the application's private part."""
+    details: dict[str, Any] = json.loads(account.details)
+    return details
+
+
+def erase_account(tx: Transaction, account: TradeAccountRow) -> None:
+    """Delete an account and the messages that hold its personal data."""
+    for thread_id in filter(None, (account.application_thread, account.terms_thread, account.statement_thread)):
+        tx.messages.delete_thread(thread_id)
+    tx.trade_accounts.delete(account.seller, account.customer_id)
+
+
+def _start_body(
+    mailbox: MessageBox, message_type: TradeMessageType, customer_id: bytes, previous_revision: int
+) -> dict[str, Any]:
+    revision = max(mailbox.context.env.now_ms(), previous_revision + 1)
+    return {"type": message_type.value, "customer": customer_id, "revision": revision}
+
+
+def _send_to_seller(
+    mailbox: MessageBox,
+    seller: bytes,
+    message_type: TradeMessageType,
+    previous_revision: int,
+    company: CompanyCredentials | None,
+    private: Mapping[str, Any] | None,
+) -> None:
+    context, thread_id = mailbox.context, mailbox.create_thread_id(TRADE_ACCOUNT, seller)
+    body = _start_body(mailbox, message_type, company.customer_id if company else context.member_id, previous_revision)
+    if company is not None:
+        body |= {"sequence": company.sequence, "transfer_key": derive_public_key(company.transfer_seed)}
+        for name, seed in (("signature", company.seed), ("transfer_signature", company.transfer_seed)):
+            body[name] = sign_company_message(context.require_membership().origin_id, thread_id, body, seed)
+    seat = int(company is not None)
+    mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(seller)], seat=seat, private=private)

@@ -1,0 +1,185 @@
+"""Orders on account, on the seller's node: credit limits, credit holds, prepaid credit and statements.
+
+Credit is granted on the node's single writer thread, in the transaction that stores the order, so two orders can never
+get the same credit.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from coopnode.common.schemas import Json
+from coopnode.modules.trade_accounts import accounts
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeOrderRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.trade_accounts import MAX_OPEN_INVOICES, AccountStatus, TradeMessageType
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.invoices import issuing
+from coopnode.sales.orders import loading
+from coopnode.sales.payments import status as payment_status
+from coopnode.storage import Transaction
+
+PREPAID_ID_PREFIX = "credit:"
+"""The start of the `payment_id` of payments from prepaid credit, and of refunds to it."""
+_STATEMENT_FIELDS = ("balance_minor", "prepaid_minor", "invoices")
+
+
+def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Bring a sale's share of its customer's balance up to date. A new order is on hold until `grant_credit`."""
+    table = mailbox.tx.trade_accounts
+    previous, is_on_account = table.get_order(thread_id), payment_status.is_on_account(order)
+    customer_id = None if previous is None else previous.customer_id
+    if customer_id is None and is_on_account:
+        customer_id = loading.get_customer_id(mailbox, order)
+    if customer_id is None:
+        return
+    is_granted = previous is not None and not previous.is_held and previous.balance_minor != 0
+    shipped_ms = [event.message.sent_at_ms for event in payment_status.iter_events(order, OrderEventKind.SHIPMENT)]
+    uninvoiced_since_ms = None
+    if payment_status.is_invoiced_monthly(order) and issuing.get_uninvoiced_fields(order) is not None:
+        uninvoiced_since_ms = (previous and previous.uninvoiced_since_ms) or max(shipped_ms, default=1)
+    table.save_order(
+        TradeOrderRow(
+            thread_id,
+            customer_id,
+            # Strictly increasing, so that credit goes to orders in the sequence in which they were placed.
+            previous.created_at_ms if previous else _get_next_position(mailbox, customer_id),
+            int(is_on_account and order.status is OrderStatus.ORDERED and not is_granted),
+            order.balance_due_minor if is_on_account else 0,
+            _get_used_minor(order),
+            uninvoiced_since_ms,
+            json.dumps(list(_iter_open_invoices(order))),
+        )
+    )
+    for invoice in order.invoices:
+        if "collective" in invoice.body and (reference := invoice.body.get("account", {}).get("reference")):
+            table.add_collective_order(reference, thread_id)
+
+
+def grant_credit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Reserve credit for a placed order, and return False if it has to stay on hold."""
+    tx = mailbox.tx
+    row = tx.trade_accounts.get_order(thread_id)
+    if row is None or not row.is_held:
+        return True
+    account = accounts.find_order_account(mailbox, order)
+    if account is None or account.currency != order.currency or row.balance_minor > get_available_minor(tx, account):
+        return False
+    tx.trade_accounts.save_order(row._replace(is_held=0))
+    return True
+
+
+def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> Json | None:
+    """Return the event that pays an accepted order from prepaid credit, or returns credit that it no longer needs."""
+    row = tx.trade_accounts.get_order(thread_id)
+    account = None if row is None else tx.trade_accounts.get(get_party_member_id(order.seller), row.customer_id)
+    if row is None or account is None or not order.number:
+        return None
+    if account.currency != order.currency or account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
+        return None  # what is due back is then refunded like any payment
+    if row.balance_minor > 0:
+        kind = OrderEventKind.CONFIRM_PAYMENT
+        amount_minor = min(row.balance_minor, tx.trade_accounts.get_prepaid_minor(row.customer_id))
+    else:
+        kind, amount_minor = OrderEventKind.REFUND, min(-row.balance_minor, row.prepaid_minor)
+    if amount_minor <= 0:
+        return None
+    payment_id = f"{PREPAID_ID_PREFIX}{len(order.payments)}"
+    return {
+        "event": kind.value,
+        "amount_minor": amount_minor,
+        "method": payment_status.PREPAID_CREDIT,
+        "payment_id": payment_id,
+    }
+
+
+def report_order(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Follow up on a sale that may have changed its customer's balance."""
+    table = mailbox.tx.trade_accounts
+    row = table.get_order(thread_id)
+    account = None if row is None else table.get(mailbox.context.member_id, row.customer_id)
+    if account is not None and send_statement(mailbox, account):
+        _wake_orders(mailbox, account)
+
+
+def review_account(mailbox: MessageBox, account: TradeAccountRow) -> None:
+    """Follow up on new terms or a change in prepaid credit."""
+    if mailbox.can_auto_reply:
+        send_statement(mailbox, account)
+        _wake_orders(mailbox, account)
+
+
+def get_available_minor(tx: Transaction, account: TradeAccountRow) -> int:
+    """Return how much more one of this member's customers can order on account."""
+    return compute_available_minor(account, build_statement(tx, account.customer_id))
+
+
+def compute_available_minor(account: TradeAccountRow, statement: Mapping[str, Any]) -> int:
+    """Return the credit limit plus prepaid credit less the balance; 0 unless the account is approved."""
+    available_minor = account.credit_limit_minor + statement.get("prepaid_minor", 0) - statement.get("balance_minor", 0)
+    return max(0, available_minor) if account.status == AccountStatus.APPROVED else 0
+
+
+def build_statement(tx: Transaction, customer_id: bytes) -> Json:
+    """Return the fields of a `statement` message for one of this member's customers."""
+    orders = [row for row in tx.trade_accounts.list_open_orders(customer_id) if not row.is_held]
+    invoices: Counter[tuple[int, str]] = Counter()
+    for row in orders:
+        for number, due_ms, amount_minor in json.loads(row.invoices):
+            invoices[due_ms, number] += amount_minor
+    rows = [[number, due_ms, min(minor, MAX_PRICE_MINOR)] for (due_ms, number), minor in sorted(invoices.items())]
+    return {
+        "balance_minor": min(sum(row.balance_minor for row in orders), MAX_PRICE_MINOR),
+        "prepaid_minor": tx.trade_accounts.get_prepaid_minor(customer_id),
+        "invoices": rows[:MAX_OPEN_INVOICES],
+    }
+
+
+def send_statement(mailbox: MessageBox, account: TradeAccountRow, *, is_forced: bool = False) -> bool:
+    """Send the customer their balances if these have changed, and return whether they had."""
+    statement = build_statement(mailbox.tx, account.customer_id)
+    if not is_forced and statement == {"balance_minor": 0, "prepaid_minor": 0, "invoices": []} | json.loads(
+        account.statement
+    ):
+        return False
+    accounts.send_to_customer(mailbox, account, TradeMessageType.STATEMENT, account.statement_revision, statement)
+    return True
+
+
+def save_statement(tx: Transaction, account: TradeAccountRow, body: Mapping[str, Any], thread_id: bytes) -> None:
+    """Replace an account's statement, and delete the message with the previous one."""
+    if account.statement_thread:
+        tx.messages.delete_thread(account.statement_thread)
+    statement = json.dumps({name: body[name] for name in _STATEMENT_FIELDS})
+    tx.trade_accounts.save(
+        account._replace(statement=statement, statement_revision=body["revision"], statement_thread=thread_id)
+    )
+
+
+def _wake_orders(mailbox: MessageBox, account: TradeAccountRow) -> None:
+    """Handle again, oldest first, the orders that may now get credit or be paid from prepaid credit."""
+    table = mailbox.tx.trade_accounts
+    for row in table.list_open_orders(account.customer_id):
+        if row.is_held or table.get_prepaid_minor(account.customer_id) > 0:
+            mailbox.dispatch(ORDER_MESSAGE_KIND, row.thread_id)
+
+
+def _get_next_position(mailbox: MessageBox, customer_id: bytes) -> int:
+    latest = mailbox.tx.trade_accounts.list_open_orders(customer_id)[-1:]
+    return max([mailbox.context.env.now_ms(), *(row.created_at_ms + 1 for row in latest)])
+
+
+def _get_used_minor(order: OrderState) -> int:
+    return sum(payment.amount_minor for payment in order.payments if payment.payment_id.startswith(PREPAID_ID_PREFIX))
+
+
+def _iter_open_invoices(order: OrderState) -> Iterator[tuple[str, int, int]]:
+    for invoice, open_minor in payment_status.list_open_invoices(order):
+        yield invoice.number, invoice.body.get("due_ms", invoice.issued_ms), open_minor

@@ -1,0 +1,257 @@
+"""The `coopnode customer` and `coopnode supplier` commands: trade accounts."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
+from coopnode.modules.trade_accounts.rpc_schemas import (
+    AddPrepaidCredit,
+    ApplyToSuppliers,
+    CustomerView,
+    DecideCustomerMove,
+    GetCustomer,
+    IssueMonthlyInvoice,
+    ListCustomers,
+    ListSuppliers,
+    SetCustomerTerms,
+    TradeAccountList,
+)
+
+_note_option = click.option("--note", default="", help="A message to the customer.")
+_reference_option = click.option("--reference", default="", help="For your books, such as the bank's reference.")
+
+
+@click.group("customer")
+@with_examples("coopnode customer list --status pending", 'coopnode customer approve "Corner Cafe" --credit-limit 2000')
+def customer() -> None:
+    """Manage business customers: terms, credit and balances.
+
+    CUSTOMER is a name or the start of an ID.
+    """
+
+
+@customer.command("list")
+@click.option(
+    "--status", type=click.Choice(["pending", "approved", "suspended", "declined", "overdue"]), help="Filter."
+)
+@json_option
+@with_examples("coopnode customer list", "coopnode customer list --status overdue")
+@pass_state
+def list_customers(state: CliContext, *, status: str | None, as_json: bool) -> None:
+    """List applications and customers with their balances."""
+    _print_accounts(state.execute(ListCustomers(status or "")), is_seller=True, as_json=as_json)
+
+
+@customer.command("show")
+@click.argument("name", metavar="CUSTOMER")
+@json_option
+@with_examples('coopnode customer show "Corner Cafe"')
+@pass_state
+def show_customer(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show a customer's application, terms and open invoices."""
+    _print_customer(state.execute(GetCustomer(name)), as_json=as_json)
+
+
+def _terms_options(function: F) -> F:
+    options = (
+        click.argument("name", metavar="CUSTOMER"),
+        click.option("--credit-limit", help="The most that the customer may owe. New accounts: 0, no credit."),
+        click.option("--currency", help="The account's currency. New accounts: your shop's."),
+        click.option("--days", "payment_days", type=int, help="Days to pay an invoice. New accounts: 30."),
+        click.option("--monthly/--no-monthly", "monthly_invoice", default=None, help="Send one invoice a month."),
+        click.option(
+            "--tax-exempt", "exemption_reason", metavar="REASON", help='Charge no tax; "" to charge it again.'
+        ),
+        click.option(
+            "--vat-id-verified/--no-vat-id-verified",
+            default=None,
+            help="Accept tax-free orders under this customer's VAT ID automatically.",
+        ),
+        click.option("--price-list", metavar="NAME", help='The price list that applies; "" for none.'),
+        _note_option,
+        json_option,
+    )
+    for option in reversed(options):
+        function = option(function)
+    return function
+
+
+@customer.command("approve")
+@_terms_options
+@with_examples('coopnode customer approve "Corner Cafe" --credit-limit 2000 --days 14 --monthly')
+@pass_state
+def approve_customer(state: CliContext, /, name: str, *, as_json: bool, **terms: Any) -> None:
+    """Approve an application, lift a suspension, or open an account for a member."""
+    _print_customer(state.execute(SetCustomerTerms(name, "approved", **terms)), as_json=as_json)
+
+
+@customer.command("set")
+@_terms_options
+@with_examples('coopnode customer set "Corner Cafe" --price-list Restaurants')
+@pass_state
+def set_terms(state: CliContext, /, name: str, *, as_json: bool, **terms: Any) -> None:
+    """Change a customer's terms. Orders that are already placed keep theirs."""
+    _print_customer(state.execute(SetCustomerTerms(name, **terms)), as_json=as_json)
+
+
+@customer.command("suspend")
+@click.argument("name", metavar="CUSTOMER")
+@_note_option
+@json_option
+@with_examples('coopnode customer suspend "Corner Cafe" --note "Invoice 2027-00012 is overdue."')
+@pass_state
+def suspend_customer(state: CliContext, name: str, *, note: str, as_json: bool) -> None:
+    """Stop a customer from ordering on account."""
+    _print_customer(state.execute(SetCustomerTerms(name, "suspended", note=note)), as_json=as_json)
+
+
+@customer.command("decline")
+@click.argument("name", metavar="CUSTOMER")
+@_note_option
+@json_option
+@with_examples('coopnode customer decline "Corner Cafe"')
+@pass_state
+def decline_customer(state: CliContext, name: str, *, note: str, as_json: bool) -> None:
+    """Decline an application or close a settled account. Its data is erased after 90 days."""
+    _print_customer(state.execute(SetCustomerTerms(name, "declined", note=note)), as_json=as_json)
+
+
+@customer.command("move")
+@click.argument("name", metavar="CUSTOMER")
+@click.argument("site")
+@click.option("--refuse", is_flag=True, help="Keep the account where it is.")
+@json_option
+@with_examples('coopnode customer move "Corner Cafe" bakery')
+@pass_state
+def decide_move(state: CliContext, name: str, site: str, *, refuse: bool, as_json: bool) -> None:
+    """Confirm a requested move to the member's SITE.
+
+    Anyone with an export of the company's account can request one, so first ask a contact whom you know.
+    """
+    _print_customer(state.execute(DecideCustomerMove(name, site, not refuse)), as_json=as_json)
+
+
+@customer.command("top-up")
+@click.argument("name", metavar="CUSTOMER")
+@click.argument("amount")
+@_reference_option
+@json_option
+@with_examples('coopnode customer top-up "Corner Cafe" 500')
+@pass_state
+def top_up(state: CliContext, name: str, amount: str, *, reference: str, as_json: bool) -> None:
+    """Record an advance payment. It pays the customer's orders on account, oldest first."""
+    _print_customer(state.execute(AddPrepaidCredit(name, amount, reference=reference)), as_json=as_json)
+
+
+@customer.command("pay-back")
+@click.argument("name", metavar="CUSTOMER")
+@click.argument("amount")
+@_reference_option
+@json_option
+@with_examples('coopnode customer pay-back "Corner Cafe" 120.50')
+@pass_state
+def pay_back(state: CliContext, name: str, amount: str, *, reference: str, as_json: bool) -> None:
+    """Record that you have paid back unused prepaid credit."""
+    request = AddPrepaidCredit(name, amount, is_repayment=True, reference=reference)
+    _print_customer(state.execute(request), as_json=as_json)
+
+
+@customer.command("invoice")
+@click.argument("name", metavar="CUSTOMER")
+@json_option
+@with_examples('coopnode customer invoice "Corner Cafe"')
+@pass_state
+def issue_invoice(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Issue the monthly invoice now. Otherwise it is issued on the first of the next month."""
+    result = state.execute(IssueMonthlyInvoice(name))
+    if as_json:
+        output.print_json(result)
+        return
+    output.print_line(f"Issued invoice {', '.join(result.numbers)}.")
+    for problem in result.problems:
+        output.print_note(str(problem))
+
+
+@click.group("supplier")
+@with_examples("coopnode supplier apply bakery mill", "coopnode supplier list")
+def supplier() -> None:
+    """Apply for trade accounts and see what you owe."""
+
+
+@supplier.command("apply")
+@click.argument("sellers", nargs=-1, required=True)
+@click.option("--text", default="", help="A message to the sellers, such as the terms that you ask for.")
+@json_option
+@with_examples('coopnode supplier apply bakery mill --text "About 400 EUR a month."')
+@pass_state
+def apply(state: CliContext, sellers: tuple[str, ...], *, text: str, as_json: bool) -> None:
+    """Apply to SELLERS with the name, address and VAT ID in your invoice settings."""
+    _print_accounts(state.execute(ApplyToSuppliers(sellers, text)), is_seller=False, as_json=as_json)
+
+
+@supplier.command("list")
+@json_option
+@with_examples("coopnode supplier list")
+@pass_state
+def list_suppliers(state: CliContext, *, as_json: bool) -> None:
+    """List your trade accounts with their balances."""
+    _print_accounts(state.execute(ListSuppliers()), is_seller=False, as_json=as_json)
+
+
+def _print_accounts(result: TradeAccountList, *, is_seller: bool, as_json: bool) -> None:
+    if as_json:
+        output.print_json(result)
+        return
+    amounts = ("balance", "overdue", "prepaid", "available")
+    rows = [
+        (
+            *((view.customer[:8], view.name) if is_seller else (view.seller[:8], view.seller_name)),
+            view.status,
+            *(getattr(view.terms, name).text if view.terms else "" for name in amounts),
+        )
+        for view in result.accounts
+    ]
+    if rows:
+        output.print_table(("ID", "name", "status", *(f">{name}" for name in amounts)), rows)
+    else:
+        output.print_line("No trade accounts.")
+
+
+def _print_customer(view: CustomerView, *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(view)
+        return
+    address, terms = view.address, view.terms
+    fields: dict[str, object] = {
+        "Customer": f"{view.name} ({view.customer[:8]})",
+        "Status": view.status,
+        "Home site": view.home_name,
+        "Asks to move to": view.candidate_name,
+        "Address": address
+        and " ".join(f"{address.street}, {address.postcode} {address.city}, {address.country}".split()),
+        "Email": view.email,
+        "VAT ID": view.vat_id + (" (verified)" if view.vat_id and terms and terms.vat_id_verified else ""),
+        "Message": " ".join(view.application_text.split()),
+    }
+    if terms is not None:
+        fields |= {
+            "Terms": f"{terms.payment_days} days" + (", monthly invoice" if terms.monthly_invoice else ""),
+            "Tax exemption": terms.exemption_reason,
+            "Price list": terms.price_list,
+            "Credit limit": terms.credit_limit.text,
+            "Balance": terms.balance.text,
+            "Prepaid credit": terms.prepaid.text,
+            "Available": terms.available.text,
+            "On credit hold": ", ".join(order.id[:8] for order in view.orders if order.is_held),
+        }
+    output.print_fields({name: value for name, value in fields.items() if value})
+    if terms is not None and terms.invoices:
+        rows = [
+            (row.number, output.format_time(row.due_ms), row.amount.text, "overdue" if row.is_overdue else "")
+            for row in terms.invoices
+        ]
+        output.print_table(("invoice", "due", ">open", "status"), rows)

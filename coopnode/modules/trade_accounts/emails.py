@@ -1,0 +1,45 @@
+"""Notifications about trade accounts, for the seller, a buying member, and a company's users."""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import Message, _
+from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts.notifications import SELLER_SCOPE, TradeEvent, describe_for_customer
+from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import NotificationRow
+
+# A company's name is a stranger's text, and webhooks may go to a third party, so it is left out.
+_SELLER_SUBJECTS = {
+    TradeEvent.APPLIED: Message("A business has applied for a trade account with you."),
+    TradeEvent.MOVE_REQUESTED: Message("Someone asks to move a business customer's account to another site."),
+    TradeEvent.MOVED: Message("A business customer now orders through another site."),
+    TradeEvent.INVOICE_FAILED: Message("A monthly invoice could not be issued."),
+}
+
+
+def build_notification(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build the notification for the operator. Returns None if the account has been erased."""
+    account = tx.trade_accounts.get(notice.thread_id[:MEMBER_ID_BYTES], notice.thread_id[MEMBER_ID_BYTES:])
+    if account is None:
+        return None
+    event, membership = TradeEvent(notice.event_kind), context.require_membership()
+    if notice.side == SELLER_SCOPE:
+        subject, path = _SELLER_SUBJECTS[event].translate(), f"/admin/customers/{account.customer_id.hex()}"
+    else:
+        seller_name = CatalogReader(tx, context).get_member_name(account.seller)
+        subject, path = describe_for_customer(event, seller_name).translate(), "/admin/suppliers"
+    body = {
+        "id": f"{notice.notification_id}.trade_account",
+        "kind": "trade_account",
+        "text": f"{subject}\n\n{_('View details in your dashboard:')} {url}{path}",
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": context.member_id.hex(),
+        "event": event.value,
+    }
+    return OutgoingNotification(body["id"], body, subject)

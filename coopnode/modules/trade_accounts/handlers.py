@@ -1,0 +1,205 @@
+"""Message handler for trade accounts. It runs on the seller's node and on the customer's, which can be the same."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from typing import Any
+
+from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves
+from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
+from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow
+from coopnode.p2p.messaging.handlers import MessageHandler
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol import validation
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging.messages import DirectMessage, decode_private_part
+from coopnode.protocol.orders import trade_accounts
+from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
+from coopnode.sales.guests import blocklist
+
+MAX_PENDING_PER_NODE = 200
+"""Further applications through one node wait there until the seller has decided on some."""
+
+
+def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
+    trade_accounts.verify_company_signature(message, mailbox.context.require_membership().origin_id)
+    table, (seller, home), body = mailbox.tx.trade_accounts, trade_accounts.get_seller_and_home(message), message.body
+    is_unknown_move = body["type"] == TradeMessageType.MOVE and table.get(seller, body["customer"]) is None
+    is_new = is_unknown_move or body["type"] == TradeMessageType.APPLICATION
+    if is_new and table.count_pending(seller, home) >= MAX_PENDING_PER_NODE:
+        raise ProtocolError(RejectionReason.QUOTA, "too many applications from this node await a decision")
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    message = mailbox.load_thread(thread_id).first_message
+    if message is None:
+        return
+    (seller, home), body = trade_accounts.get_seller_and_home(message), message.body
+    is_seller = seller == mailbox.context.member_id
+    if is_seller and not mailbox.can_auto_reply and body["type"] in CUSTOMER_TYPES and home != seller:
+        mailbox.tx.messages.set_timer(thread_id, TRADE_ACCOUNT, 0)  # a move needs an answer
+        return
+    previous = mailbox.tx.trade_accounts.get(seller, body["customer"])
+    account = previous or TradeAccountRow(seller, body["customer"], home, updated_at_ms=mailbox.context.env.now_ms())
+    if body["type"] in (TradeMessageType.APPLICATION, TradeMessageType.MOVE):
+        _apply_customer_message(mailbox, message, account, previous)
+    elif body["type"] in CUSTOMER_TYPES:
+        if is_seller:
+            _apply_notice(mailbox, message, previous)
+    elif not is_seller and previous is None and not accounts.is_local_customer(mailbox, body["customer"]):
+        mailbox.tx.messages.delete_thread(thread_id)
+    elif body["type"] == TradeMessageType.HOME:
+        moves.apply_home(mailbox, message, account)
+    elif body["type"] == TradeMessageType.TERMS:
+        _apply_terms(mailbox, message, account, previous)
+    elif body["type"] == TradeMessageType.STATEMENT:
+        _apply_statement(mailbox, message, account)
+    elif is_seller:
+        fields = (body["revision"], body["amount_minor"], body["currency"], body.get("reference", ""))
+        mailbox.tx.trade_accounts.add_credit(CreditEntryRow(thread_id, account.customer_id, *fields))
+        balances.review_account(mailbox, account)
+
+
+def _apply_notice(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow | None) -> None:
+    if message.body["type"] == TradeMessageType.IMPORT:
+        moves.report_import(mailbox, message)
+    elif account is not None:
+        moves.apply_instruction(mailbox, message, account)
+    mailbox.tx.messages.delete_thread(message.thread_id)
+
+
+def _apply_customer_message(
+    mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow, previous: TradeAccountRow | None
+) -> None:
+    tx, body, now_ms = mailbox.tx, message.body, mailbox.context.env.now_ms()
+    is_seller, needs_terms = account.seller == mailbox.context.member_id, False
+    if is_seller and account.is_company:
+        if (reviewed := moves.review_claim(mailbox, message, account)) is None:
+            tx.messages.delete_thread(message.thread_id)
+            return
+        account = reviewed
+    is_application = body["type"] == TradeMessageType.APPLICATION
+    if is_application and _is_new_application(account, body["revision"]):
+        _supersede(mailbox, account.application_thread)
+        details = _load_private_part(mailbox, message)
+        is_open = body["revision"] > account.answered_revision and account.status == AccountStatus.DECLINED
+        account = account._replace(
+            name=details.get("name", ""),
+            details=json.dumps(details, ensure_ascii=False),
+            status=AccountStatus.PENDING.value if is_open else account.status,
+            application_revision=body["revision"],
+            application_thread=message.thread_id,
+            updated_at_ms=now_ms,
+        )
+        is_pending = account.status == AccountStatus.PENDING
+        if is_pending and is_seller and blocklist.is_applicant_refused(tx, account):
+            account, needs_terms = _decline(mailbox, account), True
+        elif is_pending:
+            notify_seller(mailbox, account, TradeEvent.APPLIED)
+            notify_customer(mailbox, account, TradeEvent.APPLIED)
+    elif is_application and is_seller and account.application_thread != message.thread_id:
+        tx.messages.delete_thread(message.thread_id)
+        needs_terms = True  # a node that knew them would not apply
+    elif not is_application and is_seller and previous is None:
+        # The account was erased here. Declining lets the company apply again.
+        account = _decline(mailbox, account)._replace(
+            application_thread=message.thread_id,  # so that the message is erased with the account
+        )
+        needs_terms = True
+    tx.trade_accounts.save(account)
+    if is_seller and needs_terms and account.status != AccountStatus.PENDING:
+        accounts.send_terms(mailbox, account)
+        balances.send_statement(mailbox, account, is_forced=True)
+
+
+def _decline(mailbox: MessageBox, account: TradeAccountRow) -> TradeAccountRow:
+    currency = account.currency or mailbox.context.config.currency or "XXX"
+    return account._replace(status=AccountStatus.DECLINED.value, currency=currency)
+
+
+def _is_new_application(account: TradeAccountRow, revision: int) -> bool:
+    """Return whether an application replaces the details. Those under review or approved are never replaced."""
+    if revision <= account.application_revision:
+        return False
+    is_answered = revision <= account.answered_revision  # the answer was recovered first
+    return is_answered or not account.application_revision or account.status == AccountStatus.DECLINED
+
+
+def _apply_terms(
+    mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow, previous: TradeAccountRow | None
+) -> None:
+    body = message.body
+    if body["revision"] <= account.terms_revision:
+        return
+    _supersede(mailbox, account.terms_thread)
+    is_reopened = body["status"] == AccountStatus.DECLINED and account.application_revision > body["application"]
+    terms = {
+        "status": AccountStatus.PENDING.value if is_reopened else body["status"],
+        **{name: body[name] for name in ("currency", "credit_limit_minor", "payment_days")},
+        **{name: body.get(name, "") for name in ("exemption_reason", "price_list")},
+        **{name: int(body.get(name, False)) for name in ("monthly_invoice", "vat_id_verified")},
+        "note": _load_private_part(mailbox, message).get("text", ""),
+    }
+    has_changed = account._replace(**terms) != account
+    account = account._replace(
+        **terms,
+        answered_revision=body["application"],
+        terms_revision=body["revision"],
+        terms_thread=message.thread_id,
+        updated_at_ms=mailbox.context.env.now_ms(),
+    )
+    mailbox.tx.trade_accounts.save(account)
+    if has_changed and not is_reopened:
+        is_same_status = previous is not None and previous.status == account.status
+        notify_customer(mailbox, account, TradeEvent.CHANGED if is_same_status else TradeEvent(account.status))
+    if has_changed and account.seller == mailbox.context.member_id and mailbox.can_send:
+        accounts.run_hooks(mailbox, account, previous)
+        balances.review_account(mailbox, account)
+
+
+def _apply_statement(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow) -> None:
+    if message.body["revision"] > account.statement_revision:
+        balances.save_statement(mailbox.tx, account, message.body, message.thread_id)
+    elif message.thread_id != account.statement_thread:
+        _supersede(mailbox, message.thread_id)
+
+
+def _supersede(mailbox: MessageBox, thread_id: bytes) -> None:
+    if thread_id:
+        mailbox.tx.messages.delete_thread(thread_id)
+
+
+def _load_private_part(mailbox: MessageBox, message: DirectMessage) -> dict[str, Any]:
+    """Return a message's private part without unknown or malformed fields, which another node may send."""
+    stored, fields = mailbox.tx.messages.get(message.message_id), {}
+    for name, value in ({} if stored is None else decode_private_part(message, stored.private)).items():
+        with suppress(ProtocolError):
+            validation.check_fields({name: value}, {}, trade_accounts.PRIVATE_FIELDS)
+            json.dumps(value, default=_reject_value)
+            fields[name] = value
+    return fields
+
+
+def _reject_value(_: object) -> None:
+    raise ProtocolError(RejectionReason.WRONG_SHAPE, "an address has a binary field")
+
+
+def _run_tasks(mailbox: MessageBox) -> None:
+    """Erase declined and unanswered applications, and issue the monthly invoices that are due."""
+    before_ms = mailbox.context.env.now_ms() - accounts.DECLINED_RETENTION_DAYS * DAY_MS
+    for account in mailbox.tx.trade_accounts.list_unapproved(before_ms):
+        accounts.erase_account(mailbox.tx, account)
+    monthly_invoices.issue_due_invoices(mailbox)
+
+
+HANDLERS = {
+    TRADE_ACCOUNT: MessageHandler(
+        lambda message, _: trade_accounts.check_trade_message(message),
+        _handle_thread,
+        _run_tasks,
+        lambda _: False,
+        _admit_message,
+    )
+}

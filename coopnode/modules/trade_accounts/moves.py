@@ -1,0 +1,133 @@
+"""Decide which node a company's trade account belongs to (protocol/spec/trade-accounts.md, section 3.1).
+
+Anyone with an export has the company's keys, so a signature only makes another node a *candidate*. The account follows
+once its home node or the seller confirms.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.modules.companies.notifications import notify_administrators
+from coopnode.modules.trade_accounts import accounts, balances
+from coopnode.modules.trade_accounts.notifications import SUPPLIERS_PATH, TradeEvent, notify_seller
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
+
+_HOME_FIELDS = ("home", "candidate", "transfer_key")
+
+
+def review_claim(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow) -> TradeAccountRow | None:
+    """As the seller, check a company's application or move. Return the account if it is from its home node."""
+    sender, sequence, key = message.member_id, message.body["sequence"], message.body["transfer_key"]
+    if sender == account.home and sequence >= account.sequence:
+        updated = account._replace(sequence=sequence, transfer_key=key)
+        if account.transfer_key in (b"", key):
+            return updated
+        return publish_home(mailbox, updated._replace(candidate=b""), account)
+    if sequence <= account.sequence:  # sent before a later move or key
+        return None
+    if account.status == AccountStatus.DECLINED:  # there are no terms to protect
+        updated = account._replace(home=sender, candidate=b"", sequence=sequence, transfer_key=key)
+        return publish_home(mailbox, updated, account)
+    if key == account.transfer_key:
+        publish_home(mailbox, account._replace(candidate=sender), account)
+    elif sender != account.seller:
+        _send_home(mailbox, account, sender)
+    return None
+
+
+def apply_instruction(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow) -> None:
+    """As the seller, follow a `confirm` or `close` message if it is from the account's home node."""
+    if message.member_id != account.home:
+        return
+    if message.body["type"] == TradeMessageType.CLOSE:
+        publish_home(mailbox, account._replace(home=b""), account)
+    elif message.body["candidate"] == account.candidate:
+        decide_move(mailbox, account, is_confirmed=True)
+
+
+def decide_move(mailbox: MessageBox, account: TradeAccountRow, *, is_confirmed: bool) -> None:
+    """As the seller, make an account's candidate its home node, or drop the candidate."""
+    home = account.candidate if is_confirmed else account.home
+    publish_home(mailbox, account._replace(home=home, candidate=b"", sequence=account.sequence + is_confirmed), account)
+
+
+def publish_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow) -> TradeAccountRow:
+    """As the seller, store and return a changed account, and tell every node that is or was involved."""
+    account = account._replace(home_revision=max(mailbox.context.env.now_ms(), previous.home_revision + 1))
+    _save_home(mailbox, account, previous)
+    for node in sorted({account.home, account.candidate, previous.home, previous.candidate} - {b"", account.seller}):
+        _send_home(mailbox, account, node)
+    if account.home != previous.home and account.status != AccountStatus.PENDING:
+        accounts.send_terms(mailbox, account)
+        balances.send_statement(mailbox, account, is_forced=True)
+        accounts.run_hooks(mailbox, account, previous)
+    return account
+
+
+def apply_home(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow) -> None:
+    """Store a seller's `home` message. The seller's own node learns from it only after a restore."""
+    body = message.body
+    is_first = not account.home_revision and account.seller != mailbox.context.member_id
+    if is_first or body["revision"] > account.home_revision:
+        fields = {name: body.get(name, b"") for name in _HOME_FIELDS}
+        _save_home(
+            mailbox, account._replace(**fields, sequence=body["sequence"], home_revision=body["revision"]), account
+        )
+
+
+def report_import(mailbox: MessageBox, message: DirectMessage) -> None:
+    """Tell the administrators of a company on this node that a current export was imported on another."""
+    tx, company = mailbox.tx, mailbox.tx.companies.find(message.body["customer"])
+    if company is not None and company.transfer_key == message.body["transfer_key"]:
+        text = Message(
+            "An export of your company account was imported on the site of {name}. If you did not intend to move "
+            "there, replace the company's key:",
+            name=CatalogReader(tx, mailbox.context).get_member_name(message.member_id),
+        )
+        subject = Message("Your company account was imported on another site")
+        notify_administrators(tx, mailbox.context, company.account_id, subject, text)
+
+
+def _send_home(mailbox: MessageBox, account: TradeAccountRow, node: bytes) -> None:
+    if mailbox.context.require_membership().roster.is_member(node):
+        fields = {name: value for name in _HOME_FIELDS if (value := getattr(account, name))}
+        fields |= {"sequence": account.sequence, "revision": account.home_revision}
+        accounts.send_to_customer(mailbox, account._replace(home=node), TradeMessageType.HOME, 0, fields)
+
+
+def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow) -> None:
+    """Store an account, and notify the seller and the company of a requested or completed move."""
+    tx, context = mailbox.tx, mailbox.context
+    known = tx.trade_accounts.list_by_customer(account.customer_id)
+    tx.trade_accounts.save(account)
+    if account.home == previous.home and account.candidate not in (b"", previous.candidate):
+        event, node, is_reported = (
+            TradeEvent.MOVE_REQUESTED,
+            account.candidate,
+            any(row.candidate == account.candidate for row in known),
+        )
+    elif account.home and account.home == previous.candidate:
+        event, node, is_reported = TradeEvent.MOVED, account.home, any(row.home == account.home for row in known)
+    else:
+        return
+    notify_seller(mailbox, account, event)
+    company = tx.companies.find(account.customer_id)
+    if company is not None and account.home == context.member_id and company.transfer_key != account.transfer_key:
+        with suppress(NodeError):  # the key was replaced while the seller did not yet listen to this node
+            accounts.announce_move(mailbox, account.seller, accounts.load_credentials(context, company))
+    if company is not None and previous.home == context.member_id and not is_reported:  # once for all suppliers
+        name = CatalogReader(tx, context).get_member_name(node)
+        subject = (
+            Message("Your trade account has moved to the site of {name}.", name=name)
+            if event is TradeEvent.MOVED
+            else Message("Someone asks to move this trade account to the site of {name}.", name=name)
+        )
+        text = Message("See your suppliers, terms and balances:")
+        notify_administrators(tx, context, company.account_id, subject, text, SUPPLIERS_PATH)

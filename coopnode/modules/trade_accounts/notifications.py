@@ -1,0 +1,76 @@
+"""Queue notifications about trade accounts. `node.notifications.trade_accounts` puts them into words."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.i18n import Message, _
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.guests import emails
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
+from coopnode.sales.orders.notifications import get_notification_channels
+from coopnode.storage.tables.notifications import DeliveryChannel
+
+SUPPLIERS_PATH = "/account/company/suppliers"
+SELLER_SCOPE, CUSTOMER_SCOPE = "trade_seller", "trade_customer"
+"""A notification's `side`. Its `thread_id` is the seller's member ID followed by the customer ID."""
+
+
+class TradeEvent(StrEnum):
+    """What has happened to a trade account."""
+
+    APPLIED = "applied"
+    APPROVED = "approved"
+    SUSPENDED = "suspended"
+    DECLINED = "declined"
+    CHANGED = "changed"
+    MOVE_REQUESTED = "move_requested"
+    MOVED = "moved"
+    INVOICE_FAILED = "invoice_failed"
+
+
+_COMPANY_ROLES = CompanyRole.ADMINISTRATOR | CompanyRole.ACCOUNTS_PAYABLE
+
+
+def describe_for_customer(event: TradeEvent, name: str) -> Message:
+    """Return the subject of a notification to a customer of the seller called *name*."""
+    return {
+        TradeEvent.APPLIED: Message("Your application for a trade account has been sent to {name}.", name=name),
+        TradeEvent.APPROVED: Message("{name} has approved your trade account.", name=name),
+        TradeEvent.SUSPENDED: Message("{name} has suspended your trade account.", name=name),
+        TradeEvent.DECLINED: Message("{name} has declined or closed your trade account.", name=name),
+        TradeEvent.CHANGED: Message("{name} has changed the terms of your trade account.", name=name),
+    }[event]
+
+
+def notify_seller(mailbox: MessageBox, account: TradeAccountRow, event: TradeEvent) -> None:
+    """Notify the operator if this member is the account's seller."""
+    if account.seller == mailbox.context.member_id:
+        _notify_operator(mailbox, account, SELLER_SCOPE, event)
+
+
+def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeEvent) -> None:
+    """On the customer's home node, notify the operator, or the company's administrators and accounts payable."""
+    tx, context = mailbox.tx, mailbox.context
+    if account.customer_id == context.member_id:
+        _notify_operator(mailbox, account, CUSTOMER_SCOPE, event)
+    company = tx.companies.find(account.customer_id)
+    if company is None or account.home != context.member_id or not context.config.smtp_server:
+        return
+    subject = describe_for_customer(event, CatalogReader(tx, context).get_member_name(account.seller))
+    for user in tx.companies.list_users(company.account_id):
+        if user.user_id is not None and user.roles & _COMPANY_ROLES:
+            with i18n.use_locale(user.language):
+                texts = subject.translate(), f"{subject.translate()} " + _("See your suppliers, terms and balances:")
+            emails.queue_email(tx, context, emails.QueuedEmail(user.email, user.language, *texts, SUPPLIERS_PATH))
+
+
+def _notify_operator(mailbox: MessageBox, account: TradeAccountRow, scope: str, event: TradeEvent) -> None:
+    tx, now_ms, key = mailbox.tx, mailbox.context.env.now_ms(), account.seller + account.customer_id
+    channels = get_notification_channels(mailbox, is_guest=False, has_email=False) - {DeliveryChannel.WEB}
+    tx.notifications.withdraw(key, scope, event.value)
+    tx.notifications.add(key, scope, event.value, now_ms, limit_email(tx, EmailTopic.TRADE_ACCOUNTS, channels, now_ms))

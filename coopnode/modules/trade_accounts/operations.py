@@ -1,0 +1,287 @@
+"""RPC operations on trade accounts: `customer.*` for the seller, and `supplier.*` for a member who buys."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from coopnode.catalog import member_names
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.money import format_money, parse_price_input
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
+from coopnode.modules.trade_accounts.accounts import CompanyCredentials
+from coopnode.modules.trade_accounts.rpc_schemas import (
+    AddPrepaidCredit,
+    ApplyToSuppliers,
+    CustomerView,
+    DecideCustomerMove,
+    GetCustomer,
+    InvoiceRunResult,
+    IssueMonthlyInvoice,
+    ListCustomers,
+    ListSuppliers,
+    SetCustomerTerms,
+    TradeAccountList,
+)
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol import validation
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
+from coopnode.sales.orders import customers as order_customers
+from coopnode.sales.orders.seller_automation import require_synced
+from coopnode.storage import Transaction
+
+DEFAULT_PAYMENT_DAYS = 30
+MAX_SELLERS_PER_APPLICATION = 200
+OVERDUE = "overdue"
+_UNAMBIGUOUS_ID_LENGTH = 16
+"""Hex digits. Nobody can generate a key that shares this many with another customer's ID."""
+_DECISIONS = (AccountStatus.APPROVED, AccountStatus.SUSPENDED, AccountStatus.DECLINED)
+
+
+def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers) -> TradeAccountList:
+    """Return this member's customers."""
+    if request.status not in ("", OVERDUE, *AccountStatus):
+        choices = ", ".join([*AccountStatus, OVERDUE])
+        raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=choices)
+    rows = tx.trade_accounts.list_by_seller(context.member_id)
+    # A company that announced a move without having an account is declined automatically, and has no name.
+    named = (row for row in rows if row.application_revision or row.status != AccountStatus.DECLINED)
+    listed = views.build_account_list(tx, context, named)
+    return TradeAccountList(
+        [
+            view
+            for view in listed.accounts
+            if request.query.strip().casefold() in view.name.casefold()
+            and (
+                view.terms and view.terms.overdue.minor
+                if request.status == OVERDUE
+                else request.status in ("", view.status)
+            )
+        ]
+    )
+
+
+def get_customer(tx: Transaction, context: NodeContext, request: GetCustomer) -> CustomerView:
+    """Return a customer in full."""
+    return views.build_customer_view(tx, context, find_customer(tx, context, request.customer))
+
+
+def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) -> tuple[CustomerView, PostCommit]:
+    """Approve, change, suspend or decline a trade account."""
+    require_synced(context)
+    try:
+        account = find_customer(tx, context, request.customer)
+    except NotFoundError as error:
+        account = _start_member_account(tx, context, request.customer, error)
+    status = request.status or account.status
+    if status not in _DECISIONS:
+        raise InvalidInputError("Approve or decline the application first.")
+    currency = (request.currency or account.currency or context.config.currency).upper()
+    if not i18n.is_current_currency(currency):
+        raise InvalidInputError("'{currency}' is not an ISO 4217 currency code.", currency=truncate_input(currency))
+    table = tx.trade_accounts
+    if (status == AccountStatus.DECLINED or account.currency not in ("", currency)) and (
+        table.list_open_orders(account.customer_id) or table.get_prepaid_minor(account.customer_id)
+    ):
+        raise InvalidInputError(
+            "This customer has unpaid orders or prepaid credit. Settle them before you close the account or change "
+            "its currency. You can suspend it in the meantime."
+        )
+    if request.credit_limit is None and account.credit_limit_minor and currency != account.currency:
+        raise InvalidInputError("Enter the amount in {currency}.", currency=currency).for_field("credit_limit")
+    updated = account._replace(status=status, currency=currency, note=_check_text(request.note))
+    if status == AccountStatus.DECLINED:
+        # The next application may come with other details, so nothing that was granted or verified carries over.
+        defaults = {name: TradeAccountRow._field_defaults[name] for name in accounts.OPTIONAL_TERMS}
+        updated = updated._replace(**defaults, credit_limit_minor=0, payment_days=DEFAULT_PAYMENT_DAYS)
+    else:
+        updated = _apply_changes(tx, updated, request)
+    mailbox = MessageBox(tx, context)
+    accounts.send_terms(mailbox, updated)
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
+
+
+def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustomerTerms) -> TradeAccountRow:
+    """Return the account with the terms that the request states. Raises InvalidInputError."""
+    if request.payment_days is not None and not 0 <= request.payment_days <= 365:
+        raise InvalidInputError("Enter the payment terms as 0 to 365 days.").for_field("payment_days")
+    changes: dict[str, Any] = {} if account.terms_revision else {"payment_days": DEFAULT_PAYMENT_DAYS}
+    for name in ("payment_days", *accounts.OPTIONAL_TERMS):
+        if (value := getattr(request, name)) is not None:
+            changes[name] = " ".join(value.split()) if isinstance(value, str) else int(value)
+    if request.credit_limit is not None:
+        limit = request.credit_limit.strip() or "0"
+        changes["credit_limit_minor"] = _parse_amount(limit, account.currency, "credit_limit")
+    list_name = changes.get("price_list", "")
+    if list_name not in ("", account.price_list) and tx.price_lists.get(account.seller, list_name) is None:
+        error = InvalidInputError("There is no price list named '{name}'.", name=truncate_input(list_name))
+        raise error.for_field("price_list")
+    return account._replace(**changes)
+
+
+def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMove) -> tuple[CustomerView, PostCommit]:
+    """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
+    require_synced(context)
+    account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
+    if (
+        member_names.resolve_member(request.site, _list_members(tx, context), "coopnode coop roster")
+        != account.candidate
+    ):
+        raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
+    moves.decide_move(mailbox, account, is_confirmed=request.is_confirmed)
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
+
+
+def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit) -> tuple[CustomerView, PostCommit]:
+    """Record a top-up or a repayment. A top-up first pays the customer's unpaid orders, oldest first."""
+    require_synced(context)
+    account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
+    if account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
+        raise InvalidInputError("Approve or decline the application first.")
+    if request.expected_count not in (None, len(tx.trade_accounts.list_credits(account.customer_id))):
+        raise InvalidInputError("The prepaid credit has changed since you viewed it. Review it and try again.")
+    amount_minor = _parse_amount(request.amount, account.currency, "amount")
+    prepaid_minor = tx.trade_accounts.get_prepaid_minor(account.customer_id)
+    if not amount_minor:
+        raise InvalidInputError("Enter an amount above zero.").for_field("amount")
+    if request.is_repayment and amount_minor > prepaid_minor:
+        limit = format_money(prepaid_minor, account.currency)
+        raise InvalidInputError("Enter an amount above zero and up to {limit}.", limit=limit).for_field("amount")
+    fields = {"amount_minor": -amount_minor if request.is_repayment else amount_minor, "currency": account.currency}
+    if reference := " ".join(request.reference.split()):
+        fields["reference"] = reference
+    latest = tx.trade_accounts.list_credits(account.customer_id)[-1:]
+    accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
+
+
+def issue_invoice(
+    tx: Transaction, context: NodeContext, request: IssueMonthlyInvoice
+) -> tuple[InvoiceRunResult, PostCommit]:
+    """Issue a customer's collective invoice. Raises InvalidInputError if nothing can be invoiced."""
+    require_synced(context)
+    mailbox = MessageBox(tx, context)
+    run = monthly_invoices.issue_invoices(mailbox, find_customer(tx, context, request.customer).customer_id)
+    if run.problems and not run.numbers:
+        raise InvalidInputError("{reason}", reason=run.problems[0])
+    if not run.numbers:
+        raise InvalidInputError("No shipped order of this customer is waiting for a monthly invoice.")
+    return InvoiceRunResult(run.numbers, run.problems), mailbox.post_commit
+
+
+def list_suppliers(tx: Transaction, context: NodeContext, _: ListSuppliers) -> TradeAccountList:
+    """Return this member's accounts with other members."""
+    return views.build_account_list(tx, context, tx.trade_accounts.list_by_customer(context.member_id))
+
+
+def apply_as_member(
+    tx: Transaction, context: NodeContext, request: ApplyToSuppliers
+) -> tuple[TradeAccountList, PostCommit]:
+    """Apply to sellers with this member's legal name, address and VAT ID."""
+    mailbox = MessageBox(tx, context)
+    details = msgspec.to_builtins(order_customers.prepare_customer(mailbox, {}, is_guest=False))
+    if address := details.pop("shipping_address", None):
+        details.setdefault("billing_address", address)
+    apply_to_sellers(mailbox, request.sellers, details, request.text)
+    return list_suppliers(tx, context, ListSuppliers()), mailbox.post_commit
+
+
+def apply_to_sellers(
+    mailbox: MessageBox,
+    sellers: Sequence[str],
+    details: Mapping[str, Any],
+    text: str,
+    company: CompanyCredentials | None = None,
+) -> None:
+    """Send one application to each seller, given by name or ID, unless an account exists or is pending.
+
+    *details* has the fields of an order's private part. Raises InvalidInputError or NotFoundError.
+    """
+    if not 0 < len(sellers) <= MAX_SELLERS_PER_APPLICATION:
+        raise InvalidInputError("Select 1 to {limit} sellers.", limit=MAX_SELLERS_PER_APPLICATION)
+    members = _list_members(mailbox.tx, mailbox.context)
+    seller_ids = [member_names.resolve_member(seller, members, "coopnode coop roster") for seller in sellers]
+    if company is None and mailbox.context.member_id in seller_ids:
+        raise InvalidInputError("You cannot buy from yourself.")
+    private = {**details, "text": text} if (text := _check_text(text)) else details
+    for seller_id in seller_ids:
+        accounts.send_application(mailbox, seller_id, private, company)
+
+
+def find_customer(tx: Transaction, context: NodeContext, text: str) -> TradeAccountRow:
+    """Find a customer by name or by the start of their ID. Raises NotFoundError, InvalidInputError."""
+    wanted, catalog = text.strip().casefold(), CatalogReader(tx, context)
+    rows = tx.trade_accounts.list_by_seller(context.member_id)
+    is_id = len(wanted) >= member_names.MIN_ID_PREFIX_LENGTH
+    matches = [row for row in rows if is_id and row.customer_id.hex().startswith(wanted)]
+    # A company chooses its own name and key, so it must not get what is meant for a member or another customer.
+    namesakes = []
+    if not matches or len(wanted) < _UNAMBIGUOUS_ID_LENGTH:
+        matches += [
+            row for row in rows if row not in matches and views.get_customer_name(catalog, row).casefold() == wanted
+        ]
+        namesakes = [member_id for member_id, name in _list_members(tx, context) if name.casefold() == wanted]
+    if not matches:
+        raise NotFoundError("You have no customer '{name}'.", name=truncate_input(text))
+    if len(candidates := list(dict.fromkeys([*namesakes, *(row.customer_id for row in matches)]))) > 1:
+        ids = ", ".join(customer_id.hex()[:_UNAMBIGUOUS_ID_LENGTH] for customer_id in candidates[:5])
+        raise InvalidInputError(
+            "Several customers match '{name}'. Use an ID: {ids}.", name=truncate_input(text), ids=ids
+        )
+    return matches[0]
+
+
+def _start_member_account(tx: Transaction, context: NodeContext, text: str, error: NotFoundError) -> TradeAccountRow:
+    try:
+        member_id = member_names.resolve_member(text, _list_members(tx, context), "coopnode coop roster")
+    except NotFoundError:
+        raise error from None
+    if member_id == context.member_id:
+        raise InvalidInputError("You cannot buy from yourself.")
+    return tx.trade_accounts.get(context.member_id, member_id) or TradeAccountRow(
+        context.member_id, member_id, member_id
+    )
+
+
+def _list_members(tx: Transaction, context: NodeContext) -> list[tuple[bytes, str]]:
+    catalog = CatalogReader(tx, context)
+    return [
+        (member_id, catalog.get_member_name(member_id)) for member_id in context.require_membership().roster.current
+    ]
+
+
+def _parse_amount(text: str, currency: str, field: str) -> int:
+    try:
+        return parse_price_input(text, currency)
+    except InvalidInputError as error:
+        raise error.for_field(field) from None
+
+
+def _check_text(text: str) -> str:
+    text = text.replace("\r\n", "\n").strip()
+    try:
+        validation.check_fields({"text": text} if text else {}, {}, PRIVATE_FIELDS)
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
+    return text
+
+
+OPERATIONS = (
+    query(ListCustomers, list_customers),
+    query(GetCustomer, get_customer),
+    mutation(SetCustomerTerms, set_terms),
+    mutation(DecideCustomerMove, decide_move),
+    mutation(AddPrepaidCredit, add_credit),
+    mutation(IssueMonthlyInvoice, issue_invoice),
+    query(ListSuppliers, list_suppliers),
+    mutation(ApplyToSuppliers, apply_as_member),
+)

@@ -1,0 +1,141 @@
+"""Views of trade accounts for sellers and customers."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+
+import msgspec
+from msgspec.structs import asdict
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.email_addresses import normalize_email
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts import accounts, balances
+from coopnode.modules.trade_accounts.rpc_schemas import (
+    AccountOrder,
+    CreditEntry,
+    CustomerView,
+    OpenInvoice,
+    TradeAccountList,
+    TradeAccountView,
+    TradeTerms,
+)
+from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.protocol.orders.trade_accounts import AccountStatus
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.schemas import PostalAddress
+from coopnode.storage import Transaction
+
+
+def build_account_list(tx: Transaction, context: NodeContext, rows: Iterable[TradeAccountRow]) -> TradeAccountList:
+    """Return the views of accounts, applications first."""
+    catalog = CatalogReader(tx, context)
+    views = [build_account_view(catalog, row, context.env.now_ms()) for row in rows]
+    views.sort(
+        key=lambda view: (view.status != AccountStatus.PENDING, view.name.casefold(), view.seller_name.casefold())
+    )
+    return TradeAccountList(views)
+
+
+def build_account_view(catalog: CatalogReader, account: TradeAccountRow, now_ms: int) -> TradeAccountView:
+    """Return an account with the balances of the seller's latest statement."""
+    has_terms = account.status in (AccountStatus.APPROVED, AccountStatus.SUSPENDED)
+    return TradeAccountView(
+        customer=account.customer_id.hex(),
+        name=get_customer_name(catalog, account),
+        seller=account.seller.hex(),
+        seller_name=catalog.get_member_name(account.seller),
+        home_name=catalog.get_member_name(account.home) if account.is_company and account.home else "",
+        is_company=account.is_company,
+        candidate=account.candidate.hex(),
+        candidate_name=catalog.get_member_name(account.candidate) if account.candidate else "",
+        status=account.status,
+        note="" if account.status == AccountStatus.PENDING else account.note,
+        updated_at_ms=account.updated_at_ms,
+        terms=_build_terms(account, now_ms) if has_terms else None,
+    )
+
+
+def count_tasks(tx: Transaction, context: NodeContext) -> tuple[int, int]:
+    """Return how many applications await this member's decision, and how many customers have overdue invoices."""
+    rows, now_ms = tx.trade_accounts.list_by_seller(context.member_id), context.env.now_ms()
+    return (
+        sum(row.status == AccountStatus.PENDING for row in rows),
+        sum(_sum_overdue_minor(json.loads(row.statement), now_ms) > 0 for row in rows),
+    )
+
+
+def list_other_sellers(
+    context: NodeContext, catalog: CatalogReader, accounts: Iterable[TradeAccountView]
+) -> dict[str, str]:
+    """Return the names, by hex ID, of the sellers to which a customer with these accounts can still apply."""
+    known = {view.seller for view in accounts if view.status != AccountStatus.DECLINED}
+    roster = context.require_membership().roster
+    names = {
+        seller.hex(): catalog.get_member_name(seller) for seller in catalog.list_member_ids() if roster.can_sell(seller)
+    }
+    return {
+        seller: names[seller] for seller in sorted(names.keys() - known, key=lambda seller: names[seller].casefold())
+    }
+
+
+def get_customer_name(catalog: CatalogReader, account: TradeAccountRow) -> str:
+    """Return a company's name as it has stated it, or a member's name in the co-op."""
+    if account.is_company:
+        return account.name or account.customer_id.hex()[:8]
+    return catalog.get_member_name(account.customer_id)
+
+
+def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAccountRow) -> CustomerView:
+    """Return one of this member's customers in full."""
+    details, orders = accounts.load_details(account), []
+    address = {
+        name: value
+        for name, value in details.get("billing_address", {}).items()
+        if name in PostalAddress.__struct_fields__
+    }
+    for row in tx.trade_accounts.list_unfinished_orders(account.customer_id):
+        if (order := tx.orders.get(row.thread_id, OrderSide.SELLER.value)) is not None:
+            balance = PriceSchema.from_minor(row.balance_minor, order.currency)
+            flags = bool(row.is_held), row.uninvoiced_since_ms is not None
+            orders.append(AccountOrder(row.thread_id.hex(), order.number, balance, *flags))
+    return CustomerView(
+        **asdict(build_account_view(CatalogReader(tx, context), account, context.env.now_ms())),
+        email=normalize_email(str(details.get("email", ""))),
+        **{name: details.get(name, "") for name in ("phone", "vat_id")},
+        address=msgspec.structs.replace(PostalAddress(), **address) if address else None,
+        application_text=details.get("text", ""),
+        orders=orders,
+        credits=[
+            CreditEntry(entry.at_ms, PriceSchema.from_minor(entry.amount_minor, entry.currency), entry.reference)
+            for entry in tx.trade_accounts.list_credits(account.customer_id)
+        ],
+    )
+
+
+def _build_terms(account: TradeAccountRow, now_ms: int) -> TradeTerms:
+    def to_price(amount_minor: int) -> PriceSchema:
+        return PriceSchema.from_minor(amount_minor, account.currency)
+
+    statement = json.loads(account.statement)
+    rows = statement.get("invoices", ())
+    return TradeTerms(
+        credit_limit=to_price(account.credit_limit_minor),
+        payment_days=account.payment_days,
+        monthly_invoice=bool(account.monthly_invoice),
+        exemption_reason=account.exemption_reason,
+        vat_id_verified=bool(account.vat_id_verified),
+        price_list=account.price_list,
+        balance=to_price(statement.get("balance_minor", 0)),
+        overdue=to_price(_sum_overdue_minor(statement, now_ms)),
+        prepaid=to_price(statement.get("prepaid_minor", 0)),
+        available=to_price(balances.compute_available_minor(account, statement)),
+        invoices=[OpenInvoice(number, due_ms, to_price(minor), due_ms < now_ms) for number, due_ms, minor in rows],
+    )
+
+
+def _sum_overdue_minor(statement: Json, now_ms: int) -> int:
+    return sum(amount_minor for _, due_ms, amount_minor in statement.get("invoices", ()) if due_ms < now_ms)

@@ -1,0 +1,67 @@
+"""Which modules this node uses.
+
+A module is *enabled* by the operator, or by the transaction that first stores its rows or messages or runs one of its
+mutations. The admin then links to it. It is *active*, and runs its hooks, while it is enabled or any member publishes
+its records. So recovering messages and records from peers brings it back after a restore.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from functools import cache
+
+from coopnode.common.features import Manifest, get_modules
+
+_DISABLED, _ENABLED, _PUBLISHED = range(3)
+
+
+class ModuleStateTable:
+    """Access to the `module_states` table, which is read at most once per transaction."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+        self._states: set[tuple[str, int]] | None = None
+
+    def clear_cache(self) -> None:
+        """Forget what was read. Call it at the start of a transaction and after a rollback."""
+        self._states = None
+
+    def is_enabled(self, module: Manifest) -> bool:
+        """Return whether this node itself uses the module."""
+        return (module.name, _ENABLED) in self._load()
+
+    def is_active(self, module: Manifest) -> bool:
+        """Return whether the module's hooks run."""
+        return self.is_enabled(module) or (module.name, _PUBLISHED) in self._load()
+
+    def was_used(self, module: Manifest) -> bool:
+        """Return whether the module is active or has been disabled, and so may have data."""
+        return self.is_active(module) or (module.name, _DISABLED) in self._load()
+
+    def enable(self, module: Manifest) -> None:
+        """Enable the module. Writes nothing if it is enabled."""
+        if not self.is_enabled(module):
+            self._save(module, _ENABLED)
+
+    def disable(self, module: Manifest) -> None:
+        """Disable the module until it is next used. Its data stays."""
+        self._save(module, _DISABLED)
+
+    def _save(self, module: Manifest, state: int) -> None:
+        self._db.execute("INSERT OR REPLACE INTO module_states VALUES (?, ?)", (module.name, state))
+        self.clear_cache()
+
+    def _load(self) -> set[tuple[str, int]]:
+        if self._states is None:
+            self._states = {(name, state) for name, state in self._db.execute(_build_query())}
+        return self._states
+
+
+@cache
+def _build_query() -> str:
+    return "SELECT name, is_enabled FROM module_states" + "".join(
+        f" UNION ALL SELECT '{name}', {_PUBLISHED}"
+        f" WHERE EXISTS (SELECT 1 FROM collections WHERE name = '{collection}' AND count > 0)"
+        for name, module in get_modules().items()
+        for collection in module.collections
+    )

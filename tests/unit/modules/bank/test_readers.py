@@ -1,0 +1,205 @@
+"""Reading camt.053, MT940 and CSV statements."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import date
+from pathlib import Path
+from typing import Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
+from coopnode.modules.bank.models import BankStatement
+from coopnode.modules.bank.reader import read_statements
+from tests.support.bank_files import bank_csv, camt, camt_entry, mt940
+
+SHARED = Path(__file__).parents[4].parent / "shared" / "data" / "bank"
+
+
+def read(data: bytes | str, **layout: Any) -> BankStatement:
+    (statement,) = read_statements(
+        data.encode() if isinstance(data, str) else data, CsvLayout(currency="EUR", **layout)
+    )
+    return statement
+
+
+def get_amounts(statement: BankStatement) -> list[int]:
+    return [entry.amount_minor for entry in statement.entries]
+
+
+def read_shared(name: str) -> list[BankStatement]:
+    if not SHARED.is_dir():
+        pytest.skip("shared: the real bank statements are not available")
+    return read_statements((SHARED / name).read_bytes(), CsvLayout())
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("camt053.v2.multi.statement.xml", [(1_815, 1, 2_700, 0), (2_700, 1, 2_000, 0)]),
+        # The closing balance of these two is in another currency.
+        ("camt053.v4.xml", [(1_815, 1, None, None)]),
+        ("camt053.v8.xml", [(1_815, 1, None, None)]),
+        ("rabobank-iban.sta", [(100_000, 2, 96_500, 0), (96_500, 2, 93_000, 0)]),
+        # The second statement of these two was edited: 229.20 - 79.90 + 10.10 is not 159.60.
+        ("postfinance.sta", [(0, 2, 22_920, 0), (22_920, 2, 15_960, 20)]),
+        ("sepa_snippet.sta", [(76_665_649, 4, 112_525_040, 0), (-197_043_187, 7, -447_204_909, 30_008)]),
+    ],
+)
+def test_real_files_are_checked_against_their_balances(name: str, expected: list[tuple[int | None, ...]]) -> None:
+    assert [
+        (item.opening_minor, len(item.entries), item.closing_minor, item.difference_minor) for item in read_shared(name)
+    ] == expected
+
+
+def test_real_files_give_payer_and_reference() -> None:
+    (entry,) = read_shared("camt053.v8.xml")[0].entries
+    assert (entry.booked_on, entry.amount_minor, entry.name) == (date(2014, 12, 31), 885, "NAME NAME")
+    assert (entry.iban, entry.text) == ("NL56AGDH9619008421", "4654654654654654 MUELL/FINP/RA12345")
+    entry = read_shared("sepa_snippet.sta")[0].entries[0]
+    assert (entry.booked_on, entry.name, entry.iban) == (date(2007, 9, 4), "KARL KAUFMANN", "DE14508800500194785000")
+    assert entry.text.startswith("Verw CTSc-01 BC-PPP TFNr 22 004")
+
+
+@pytest.mark.parametrize(
+    ("amounts", "expected"),
+    [
+        (['<Amt Ccy="EUR">4</Amt>', '<AmtDtls><TxAmt><Amt Ccy="EUR">6</Amt></TxAmt></AmtDtls>'], [400, 600]),
+        (['<Amt Ccy="EUR">12</Amt>', '<Amt Ccy="EUR">2</Amt><CdtDbtInd>DBIT</CdtDbtInd>'], [1_200, -200]),
+        (['<Amt Ccy="EUR">4</Amt>', '<Amt Ccy="EUR">5</Amt>'], [400, 500, 100]),
+        (['<Amt Ccy="EUR">4</Amt>', '<Amt Ccy="USD">7</Amt>'], [1_000]),
+    ],
+    ids=["two versions", "mixed signs", "unexplained rest", "cannot be split"],
+)
+def test_batch_entry_adds_up_to_the_booked_amount(amounts: list[str], expected: list[int]) -> None:
+    details = "".join(f"<TxDtls>{amount}</TxDtls>" for amount in amounts)
+    entry = (
+        '<Ntry><Amt Ccy="EUR">10</Amt><CdtDbtInd>CRDT</CdtDbtInd><Sts>BOOK</Sts>'
+        f"<BookgDt><Dt>2027-01-14</Dt></BookgDt><NtryDtls>{details}</NtryDtls></Ntry>"
+    )
+    assert get_amounts(read(camt(entry))) == expected
+
+
+def test_mt940_reversal_of_a_credit_is_a_debit() -> None:
+    (entry,) = read(mt940((-950, "Returned")).replace(b"DR9,50", b"RCR9,50")).entries
+    assert (entry.amount_minor, entry.is_reversal, entry.booked_on) == (-950, True, date(2027, 1, 14))
+
+
+def test_mt940_in_a_swift_envelope_with_a_long_reference_and_february_30() -> None:
+    data = mt940((950, "Flour")).replace(b"NONREF", b"X" * 30).replace(b"2701150114", b"270230")
+    (entry,) = read(b"{1:F01BANKDEFFAXXX}{4:" + data + b"}").entries
+    assert (entry.amount_minor, entry.booked_on) == (950, date(2027, 2, 28))
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (b'<!DOCTYPE a [<!ENTITY b SYSTEM "file:///etc/passwd">]><a>&b;</a>', "DOCTYPE"),
+        (camt(camt_entry(950, "a"))[:-20], "XML is damaged"),
+        (camt(camt_entry(950, "a")).replace(b"9.50", b"9.505"), "not a valid amount in EUR"),
+        (camt(camt_entry(950, "a")).replace(b"9.50", b"NaN"), "not a valid amount in EUR"),
+        (camt(camt_entry(950, "a", day="soon")), "'soon' is not a date"),
+        (b"<html></html>", "not a camt.053 statement"),
+        (mt940((950, "a")).partition(b":62F")[0], "is incomplete"),
+        (mt940((950, "a")).replace(b"CR9", b"?"), "not valid MT940"),
+        (b"PK\x03\x04", "archive"),
+        (b"", "not a camt.053, MT940 or CSV file"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_damaged_files_are_refused(data: bytes, message: str) -> None:
+    with pytest.raises(InvalidInputError, match=message):
+        read(data)
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        "Konto;DE89\n\nBuchungstag;Verwendungszweck;Betrag (€)\n14.01.27;Müller;1.234,50\n14.01.27;b;-7\n".encode(
+            "cp1252"
+        ),
+        "Date\tMemo\tAmount\n2027-01-14\tMüller\t1'234.50\n2027-01-14\tb\t7.00-\n".encode("utf-16"),
+        'Date,Description,Amount\n1/14/2027,Müller,"€1,234.50"\n1/14/2027,b,(7.00)\n',
+        "\ufeffsep=;\nDate;Libellé;Débit euros;Crédit euros\n14/01/2027;Müller;;1 234,50\n14/01/2027;b;7,00;\n",
+        "Date,Details,Money out,Money in\n14 Jan 2027,Müller,0.00,1234.5\n14 Jan 2027,b,-7,0.00\n",
+        'Datum,Af Bij,Bedrag (EUR),Mededelingen\n20270114,Bij,"1234,50",Müller\n20270114,Af,"7,00",b\n',
+        "Buchungstag;Verwendungszweck;Umsatz;\n14.01.2027;Müller;1.234,50;H\n14.01.2027;b;7,00;S\n",
+        "Buchungstag;Verwendungszweck;Umsatz\n14.01.2027;Müller;1.234,50 H\n14.01.2027;b;7,00 S\n",
+    ],
+    ids=["preamble", "utf-16", "american", "two columns", "negative debits", "direction", "unnamed mark", "suffix"],
+)
+def test_common_csv_layouts_are_detected(data: bytes | str) -> None:
+    statement = read(data)
+    assert get_amounts(statement) == [123_450, -700]
+    assert (statement.entries[0].booked_on, statement.entries[0].text) == (date(2027, 1, 14), "Müller")
+
+
+@pytest.mark.parametrize(
+    ("data", "question", "answer", "expected"),
+    [
+        ("Date;Memo;Amount\n2027-01-02;a;-1.250", "ambiguous", {"decimal": ","}, -125_000),
+        ("Date;Memo;Amount\n02/01/2027;a;-1", "day or the month first", {"date_order": "dmy"}, -100),
+        ("Date;Memo;Amount\n2027-01-02;a;1.00", "no amount has a sign", {"columns": {"amount": "3"}}, 100),
+        ("Date;Amount;Amount EUR\n2027-01-02;-1;-2", "several columns", {"columns": {"amount": "amount eur"}}, -200),
+        ("02.01.2027;a;-33,87", "choose the columns", {"columns": {"date": "1", "amount": "3"}}, -3_387),
+    ],
+)
+def test_ambiguous_csv_is_asked_about(data: str, question: str, answer: dict[str, Any], expected: int) -> None:
+    with pytest.raises(CsvLayoutError, match=question):
+        read(data)
+    (entry,) = read(data, **answer).entries
+    assert (entry.booked_on, entry.amount_minor) == (date(2027, 1, 2), expected)
+
+
+@pytest.mark.parametrize(
+    ("rows", "message"),
+    [
+        ("2027-01-02,a,-12,50", "in line 2, there are more values than columns"),
+        ("2027-01-02,a,-1\nTotal,,-1", "in line 3, 'Total' is not a date"),
+        ("2027-01-02,a,-1 USD", "in line 2, '1 USD' is not a number"),
+    ],
+)
+def test_unreadable_csv_row_stops_the_import(rows: str, message: str) -> None:
+    with pytest.raises(CsvLayoutError, match=message):
+        read(f"Date,Memo,Amount\n{rows}")
+
+
+@pytest.mark.parametrize("step", [1, -1], ids=["oldest first", "newest first"])
+def test_csv_running_balance_is_checked_and_pending_rows_are_left_out(step: int) -> None:
+    rows = ["2027-01-02,5.00,15.00,", "2027-01-02,-1.00,14.00,", "2027-01-03,2.00,16.00,", "2027-01-04,9.00,,Pending"]
+    statement = read("\n".join(["Date,Amount,Balance,Status", *rows[::step]]))
+    assert (statement.opening_minor, statement.closing_minor, statement.difference_minor) == (1_000, 1_600, 0)
+    assert statement.pending_count == 1
+    del rows[1]
+    assert (
+        read("\n".join(["Date,Amount,Balance,Status", *rows[::step]]), columns={"amount": "2"}).difference_minor == -100
+    )
+
+
+@settings(max_examples=200, deadline=None, derandomize=True)
+@given(
+    st.sampled_from(
+        [camt(camt_entry(950, "a"), balances=(0, 950)), mt940((950, "a")), bank_csv((950, "a"), (-1, "b"))]
+    ),
+    st.integers(0, 700),
+    st.integers(0, 5),
+    st.text('09,.;:-\n\0"<>?CDé', max_size=4),
+)
+def test_corrupted_file_is_read_or_refused_with_a_message(data: bytes, start: int, length: int, text: str) -> None:
+    start %= len(data)
+    with suppress(InvalidInputError):
+        read_statements(data[:start] + text.encode() + data[start + length :], CsvLayout(currency="EUR"))
+
+
+def test_payer_cannot_plant_a_statement_in_the_remittance_text() -> None:
+    planted = '"Thanks\r\n' + mt940((999_900, "Forged")).decode() + '"'
+    assert get_amounts(read(bank_csv((1, planted)))) == [1]
+
+
+def test_overlong_amount_is_refused_before_it_is_searched() -> None:
+    with pytest.raises(CsvLayoutError, match="not a valid amount"):
+        read(bank_csv((950, "Flour")).replace(b"+9,50", b"+9" + b"-" * 1_000 + b"5"))

@@ -1,0 +1,173 @@
+"""Tests for rooms as sellers use them: templates, colleagues, offers and the hand-over."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.modules.goal_rooms import handlers, offers, service
+from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.cart import checkout
+from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.storage.tables.orders import OrderFilter
+from tests.support.rpc import rpc
+from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
+
+PROSPECT = 1
+
+
+def open_for_prospect(room_env: RoomEnvironment, **fields: Any) -> str:
+    room = room_env.open_room("solar", prospect="Gil", goal=GOAL, **fields)
+    room_env.perform("solar", room, "agree", seat=PROSPECT)
+    return room
+
+
+def make_offer(room_env: RoomEnvironment, room: str, *lines: str, **fields: str) -> dict[str, str]:
+    offer = room_env.perform("solar", room, "add_offer", {"lines": lines, **fields})["offers"][-1]
+    return {"key": offer["key"], "total": offer["total"]["text"]}
+
+
+def get_sale(room_env: RoomEnvironment, room: str) -> Any:
+    room_env.converge(11)
+    number = room_env.view_room("solar", room)["offers"][-1]["order_number"]
+    return room_env.net.run_operation("solar", rpc(GetOrder), order=number)
+
+
+def test_seller_opens_a_room_from_a_template_or_an_earlier_room(room_env: RoomEnvironment) -> None:
+    first = open_for_prospect(room_env, template="sales")
+    view = room_env.view_room("solar", first, seat=PROSPECT)
+    assert (view["is_buyer"], view["terms"]["goal"]) == (True, "Halve the energy bill")
+    assert [task["assignee"] for task in view["tasks"]] == ["Gil", "solar", "solar", "Gil", "solar", "solar"]
+    room_env.net.clock.tick(24 * 60)
+    second = room_env.post.execute("solar", rpc(CreateRoom), title="Again", buyer="bakery", template=first)["room"]
+    copy = room_env.view_room("bakery", second)
+    assert (copy["is_buyer"], copy["terms"], copy["tasks"][0]["assignee"]) == (True, None, "bakery")
+    assert [task["due_ms"] - 86_400_000 for task in copy["tasks"]] == [task["due_ms"] for task in view["tasks"]]
+
+
+def test_removed_colleague_reads_nothing_more_and_their_work_stays(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    seat = room_env.invite("solar", room, guest="Customer success", role="expert")["seat"]
+    room_env.invite("solar", room, member="expert", role="partner")
+    for name, own_seat, assignee in (("solar", seat, "Customer"), ("expert", 0, "expert")):
+        room_env.perform(name, room, "comment", {"text": f"From {name}"}, seat=own_seat)
+        room_env.perform(name, room, "save_commitment", {"text": name, "assignee": assignee}, seat=own_seat)
+        room_env.perform("solar", room, "remove_participant", {"participant": assignee})
+    room_env.perform("bakery", room, "comment", {"text": "Between the two of us"})
+    room_env.converge(11)
+    view = room_env.view_room("bakery", room)
+    assert [message["author"] for message in view["messages"]] == ["Customer success", "expert", "bakery"]
+    assert [(item["assignee"], item["response"]) for item in view["commitments"]] == [("solar", "accepted")] * 2
+    assert not room_env.has_text_on_disk("expert", "Between the two of us")
+    with pytest.raises(NodeError, match="no longer in this room"):
+        room_env.view_room("solar", room, seat=seat)
+    room_env.invite("bakery", room, guest="Purchasing")
+    with pytest.raises(InvalidInputError, match="only the buyer can remove"):
+        room_env.perform("solar", room, "remove_participant", {"participant": "Purchasing"})
+
+
+def test_handover_carries_goal_criteria_and_promises(room_env: RoomEnvironment) -> None:
+    room = open_for_prospect(room_env)
+    room_env.invite("solar", room, member="heat")
+    room_env.perform("solar", room, "save_commitment", {"text": "Ready by Easter", "assignee": "solar"})
+    room_env.perform("solar", room, "save_commitment", {"text": "Open the roof", "assignee": "Gil"}, seat=PROSPECT)
+    room_env.perform("solar", room, "save_task", {"title": "Train the team", "assignee": "solar"})
+    room_env.perform("solar", room, "hand_over", {"participant": "heat", "text": "They bake at night"})
+    room_env.perform("solar", room, "save_commitment", {"key": "Ready", "text": "Ready some day"})
+    assert room_env.view_room("heat", room)["pending_actions"] == ["handover"]
+    with pytest.raises(InvalidInputError, match="No hand-over is waiting"):
+        room_env.perform("solar", room, "acknowledge")
+    room_env.perform("heat", room, "acknowledge")
+    view = room_env.view_room("solar", room, seat=PROSPECT)
+    (handover,) = view["handovers"]
+    assert (handover["goal"], handover["metrics"][0]["target"]) == ("Halve the energy bill", "2600")
+    assert [promise["text"] for promise in handover["promises"]] == ["Ready by Easter"]
+    assert handover["acknowledged_ms"]
+    assert [item["assignee"] for item in (*view["tasks"], *view["commitments"])] == ["heat", "heat", "Gil"]
+
+
+def test_offer_is_ordered_once_at_its_price_instead_of_the_catalog_price(room_env: RoomEnvironment) -> None:
+    room_env.add_product("solar", "crm", 1_190_000)
+    room = room_env.open_room("bakery", "solar", "heat")
+    offer = make_offer(room_env, room, "crm: 9000 EUR")
+    with pytest.raises(InvalidInputError, match="Only the buyer"):
+        room_env.perform("heat", room, "accept_offer", offer)
+    with pytest.raises(InvalidInputError, match="total is 9000"):
+        room_env.perform("bakery", room, "accept_offer", offer | {"total": "8000 EUR"})
+    for _ in range(2):
+        room_env.perform("bakery", room, "accept_offer", offer)
+    sale = get_sale(room_env, room)
+    assert (sale["status"], sale["total"]["minor"], sale["number"][-5:]) == ("accepted", 900_000, "00001")
+    assert room_env.view_room("heat", room)["offers"][0]["order_status"] == "accepted"
+    with pytest.raises(InvalidInputError, match="already been ordered"):
+        room_env.perform("solar", room, "remove_item", {"key": offer["key"]})
+    room_env.post.execute("solar", rpc(SubmitOrderAction), order=sale["id"], action="cancel", data={})
+    room_env.converge(11)
+    room_env.perform("bakery", room, "accept_offer", offer)
+    assert get_sale(room_env, room)["id"] != sale["id"]
+
+
+def test_prospect_accepts_an_offer_with_services_and_shipping(room_env: RoomEnvironment) -> None:
+    room_env.add_product("solar", "panel", 40_000)
+    room = open_for_prospect(room_env)
+    offer = make_offer(room_env, room, "panel: 25 x 300", "Mounting: 2 x 1,5k EUR + 19%", shipping="50")
+    contact = {"name": "Gil", "email": "gil@example.org"}
+    address = {"street": "Hauptstraße 1", "postcode": "10115", "city": "Berlin", "country": "DE"}
+    with pytest.raises(InvalidInputError, match="needs a shipping address"):
+        room_env.perform("solar", room, "accept_offer", offer | contact, seat=PROSPECT)
+    view = room_env.perform("solar", room, "accept_offer", offer | contact | address, seat=PROSPECT)
+    assert view["offers"][0]["order_path"].startswith("/order/")
+    assert room_env.view_room("solar", room)["offers"][0]["order_path"] == ""
+    assert get_sale(room_env, room)["total"]["minor"] == 750_000 + 357_000 + 5_000
+
+
+def test_withdrawn_or_expired_offer_cannot_be_ordered(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    withdrawn, expired = (make_offer(room_env, room, "Advice: 100 EUR") for _ in range(2))
+    room_env.net.offline.add("bakery")
+    room_env.perform("solar", room, "remove_item", {"key": withdrawn["key"]})
+    room_env.perform("bakery", room, "accept_offer", withdrawn)
+    room_env.converge(11)
+    sales = room_env.net["solar"].context.database.read(lambda tx: tx.orders.search(OrderFilter(OrderSide.SELLER), 9))
+    assert [sale.status for sale in sales] == ["rejected"]
+    room_env.net.clock.tick(32 * 24 * 60)
+    with pytest.raises(InvalidInputError, match="can no longer be accepted"):
+        room_env.perform("bakery", room, "accept_offer", expired)
+
+
+def test_offer_cannot_be_ordered_by_a_rival_or_after_its_author_has_left(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", "heat")
+    form, seller = make_offer(room_env, room, "Advice: 100 EUR"), room_env.net["solar"].context
+
+    def order_directly(name: str) -> list[str]:
+        context = room_env.net[name].context
+        loaded = context.database.read(service.resolve_room, context, room)
+        offer = offers.decode_quote(loaded.room.items[bytes.fromhex(form["key"])])
+        assert offer is not None
+        drafts = [checkout.SellerOrderDraft.from_offer(seller.member_id, offer)]
+        context.database.write(lambda tx: checkout.check_out(tx, context, name, drafts, {}, {}, seat=0))
+        room_env.converge(11)
+        return [
+            row.status for row in seller.database.read(lambda tx: tx.orders.search(OrderFilter(OrderSide.SELLER), 9))
+        ]
+
+    assert order_directly("heat") == ["rejected"]
+    room_env.perform("solar", room, "leave")
+    assert room_env.view_room("bakery", room)["offers"][0]["is_expired"]
+    assert order_directly("bakery") == ["rejected"] * 2
+
+
+def test_member_invited_by_a_seller_gets_a_history_that_arrives_in_pieces(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    room = room_env.open_room("bakery", "solar", "heat", goal=GOAL)
+    monkeypatch.setattr(handlers, "MAX_BATCH_ENTRIES", 1)
+    room_env.invite("solar", room, member="expert", role="partner")
+    room_env.perform("expert", room, "comment", {"text": "Glad to help"})
+    assert room_env.get_entry_ids("expert", room) == room_env.get_entry_ids("heat", room)
+    assert room_env.count_undelivered("solar") == room_env.count_undelivered("expert") == 0
+    room_env.perform("bakery", room, "remove_participant", {"participant": "solar"})
+    assert room_env.view_room("expert", room)["status"] == "left"

@@ -1,0 +1,3 @@
+from tests.unit.storage.conftest import engine
+
+__all__ = ["engine"]

@@ -1,0 +1,137 @@
+"""Tests for what a plan buys for a line, in a shop whose cheaper products have similar titles."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.modules.shopping.match_models import MatchReason
+from tests.unit.modules.shopping.builders import ShoppingScenario, open_scenario
+from tests.unit.web.harness import LocalCoop, listing_record
+
+STOCK = {
+    "en": (
+        *("Battery for Norvik drill D18", "Norvik drill D18 with battery"),
+        *("Norvik Pro tool bag", "Norvik Pro tool box", "Norvik Pro tool set"),
+        *("Norvik phone S24 128 GB black", "Norvik phone S24+ 128 GB black"),
+        *("Adapter HDMI to VGA", "Adapter VGA to HDMI", "HDMI cable 1 m", "HDMI cable 2 m"),
+        *('Ball valve brass 1/2"', 'Ball valve brass 1-1/2"', 'Ball valve brass 2-1/2"', 'Ball valve brass 2"'),
+        *("German-English dictionary", "English-German dictionary", "Dumbbell 2.5 kg"),
+        *("Chocolate with nuts", "Chocolate, dark", "Wheat flour 1 kg", "Butter 250 g", "Walnuts 200 g", "Garlic"),
+        *("Tomatoes", "Chopped tomatoes 400 g", "Icing sugar 250 g", "Carrots 1 kg", "Rice 1 lb", "Honey 250 g"),
+        *("Eggs, 10 pack", "Sugar-free cola 1 l", "Cola 1 l", "Red peppers", "Black pepper 50 g"),
+        *("Velta laptop X12", "Velta laptop X13"),
+    ),
+    "es": ("Dulce de leche 400 g", "Leche entera 1 l"),
+    "zh": ("巧克力牛奶", "牛奶 1升"),
+    "de": ("Spiralbohrer HSS 2,5 mm", "Spiralbohrer HSS 5,5 mm", "Spiralbohrer HSS 5 mm", "Mandeln 200 g"),
+    "fr": ("Oignons 1 kg", "Semoule 500 g", "Citrons x4"),
+    "ar": ("حليب 1 لتر",),
+    "ru": ("Молоко 1 л",),
+}
+"""In order of rising price."""
+
+
+def create_coop(path: Path) -> LocalCoop:
+    coop = LocalCoop(path)
+    (shop,) = coop.create("General Store")
+    shop.publish_records(
+        [
+            listing_record(f"{language}-{index}", title, language=language, price_minor=100 + index, currency="EUR")
+            for language, titles in STOCK.items()
+            for index, title in enumerate(titles)
+        ]
+    )
+    # A wrong barcode makes these two one product.
+    shop.publish_records(
+        [
+            listing_record(sku, title, language="en", gtin="2010000000014", price_minor=price, currency="EUR")
+            for sku, title, price in (
+                ("lens", "Lens for Acme camera C7", 90),
+                ("camera", "Acme camera C7 with lens", 900),
+            )
+        ]
+    )
+    return coop
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario]:
+    with open_scenario(tmp_path_factory.mktemp("store"), create_coop) as scenario:
+        yield scenario
+
+
+@pytest.mark.parametrize(
+    ("text", "quantity", "title"),
+    [
+        ("1 Norvik drill D18 with battery", 1, "Norvik drill D18 with battery"),
+        ("1 Norvik drill D18", 1, "Norvik drill D18 with battery"),
+        ("1 battery for Norvik drill D18", 1, "Battery for Norvik drill D18"),
+        ("1 Acme camera C7 with lens", 1, "Acme camera C7 with lens"),
+        ("1 Norvik Pro tool set", 1, "Norvik Pro tool set"),
+        ("1 Norvik phone S24+ 128 GB black", 1, "Norvik phone S24+ 128 GB black"),
+        ("1 Adapter VGA to HDMI", 1, "Adapter VGA to HDMI"),
+        ("HDMI cable 2 m", 1, "HDMI cable 2 m"),
+        ('1 ball valve 2"', 1, 'Ball valve brass 2"'),
+        ('1 ball valve (2")', 1, 'Ball valve brass 2"'),
+        ("1 English-German dictionary", 1, "English-German dictionary"),
+        ("3 Spiralbohrer 5 mm", 3, "Spiralbohrer HSS 5 mm"),
+        ("chocolate without nuts", 1, "Chocolate, dark"),
+        ("1.5kg/3lb 5oz flour", 2, "Wheat flour 1 kg"),
+        ("225g/8oz butter", 1, "Butter 250 g"),
+        ("3 sticks butter", 2, "Butter 250 g"),
+        ("100 g finely chopped walnuts", 1, "Walnuts 200 g"),
+        ("100 g zorbled walnuts", 1, "Walnuts 200 g"),
+        ("2 large cloves garlic", 1, "Garlic"),
+        ("2 tomatoes, seeds removed", 2, "Tomatoes"),
+        ("800 g chopped tomatoes", 2, "Chopped tomatoes 400 g"),
+        ("2 cups flour", 1, "Wheat flour 1 kg"),
+        ("6 cups flour", 1, "Wheat flour 1 kg"),
+        ("4 tsp icing sugar", 1, "Icing sugar 250 g"),
+        ("1 cup honey", 2, "Honey 250 g"),
+        ("3 carrots", 1, "Carrots 1 kg"),
+        ("2 lb rice", 2, "Rice 1 lb"),
+        ("3 EL fein gehackte Mandeln", 1, "Mandeln 200 g"),
+        ("2 gros oignons émincés", 1, "Oignons 1 kg"),
+        ("4 c. à soupe de semoule", 1, "Semoule 500 g"),
+        ("Velta laptop X13", 1, "Velta laptop X13"),
+        ("2 velta laptops x13", 2, "Velta laptop X13"),
+        ("Velta laptop X13 x2", 2, "Velta laptop X13"),
+        ("Garlic X2", 2, "Garlic"),
+        ("12 eggs", 2, "Eggs, 10 pack"),
+        ("cola", 1, "Cola 1 l"),
+        ("1 tsp pepper", 1, "Black pepper 50 g"),
+        ("2 peppers", 2, "Red peppers"),
+        ("6 citrons", 2, "Citrons x4"),
+        ("حليب 2 لتر", 2, "حليب 1 لتر"),
+        ("leche", 1, "Leche entera 1 l"),
+        ("牛奶", 1, "牛奶 1升"),
+        ("молоко 2 л", 2, "Молоко 1 л"),
+    ],
+)
+def test_plan_buys_what_the_line_names(store: ShoppingScenario, text: str, quantity: int, title: str) -> None:
+    (product,) = store.match_text(text).without_substitutes().acceptable_products
+    assert [(offer.quantity, offer.listing["title"]) for offer in product.offers] == [(quantity, title)]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '1 ball valve 3"',
+        "1 Norvik Pro tool belt",
+        "1 HDMI cable 3 m",
+        "2 dumbbells 5 kg",
+        "1 Norvik phone S25",
+        "Velta laptop X14",
+    ],
+)
+def test_similar_product_is_shown_but_not_bought(store: ShoppingScenario, text: str) -> None:
+    match = store.match_text(text)
+    assert match.products
+    assert match.acceptable_products == ()
+
+
+def test_converted_amount_is_marked_as_an_estimate(store: ShoppingScenario) -> None:
+    assert MatchReason.SIZE_ESTIMATED in store.match_text("2 cups flour").products[0].reasons

@@ -1,0 +1,3 @@
+from tests.unit.sales.payments.conftest import shop
+
+__all__ = ["shop"]
