@@ -22,8 +22,7 @@ from coopnode.accounts.buyers import sign_in
 from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.price_lists import files, operations
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
-from coopnode.node.registry import register_message_handlers
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging import outbox
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -46,7 +45,6 @@ def benchmark_contract_prices(count: int) -> Iterator[BenchmarkResult]:
     """Measure a price list of *count* lines: its import and delivery, search pages, and quick orders."""
     count, generator = min(count, MAX_PRICE_LINES), ListingGenerator(1)
     timings: Timings = {}
-    register_message_handlers()
     with tempfile.TemporaryDirectory() as directory:
         coop = LocalCoop(Path(directory))
         seller, home = coop.create("Wholesaler", "Host")
@@ -108,7 +106,7 @@ def _create_companies(seller: NodeContext, home: NodeContext) -> list[str]:
 
     home.write(create)
     for context in (seller, home):
-        context.write(lambda tx: list(map(tx.trade_accounts.save, accounts)))
+        context.write(lambda tx: list(map(tx.table(TradeAccountTable).save, accounts)))
     return tokens
 
 

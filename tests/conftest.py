@@ -221,6 +221,18 @@ def cache_signatures() -> Iterator[None]:
         yield
 
 
+@pytest.fixture(scope="session", autouse=True)
+def raise_panel_errors() -> Iterator[None]:
+    """Fail the whole page if a panel fails, so that no test overlooks it."""
+
+    def raise_again(*_: object) -> None:
+        raise
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("coopnode.web.rendering.panels.report_failure", raise_again)
+        yield
+
+
 @pytest.fixture(autouse=True)
 def close_postgres_databases(postgresql: None) -> Iterator[None]:
     """Close the PostgreSQL databases that a test left open."""

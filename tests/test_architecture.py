@@ -138,7 +138,7 @@ def test_imports_are_absolute_and_libraries_are_declared(modules: list[SourceMod
 
 
 def test_sql_is_only_in_storage(modules: list[SourceModule]) -> None:
-    others = (module for module in modules if not module.is_in("storage"))
+    others = (module for module in modules if not re.search(r"/(storage|postgres)/|/modules/.*/tables.py", module.path))
     assert find_violations(others, "strings", SQL.search) == []
 
 
@@ -148,7 +148,7 @@ def test_forms_are_read_within_limits(modules: list[SourceModule]) -> None:
 
 
 def test_only_the_cli_prints(modules: list[SourceModule]) -> None:
-    others = (module for module in modules if not module.is_in("cli"))
+    others = (module for module in modules if not re.search(r"/cli[/.]", module.path))
     assert find_violations(others, "calls", lambda name: name in ("print", "click.echo", "sys.stdout.write")) == []
 
 

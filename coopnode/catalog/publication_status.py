@@ -11,6 +11,8 @@ from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.i18n import _, format_integer, ngettext, translate_message
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import HaltReason, PublisherPhase
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.quota import AuthorQuota
@@ -71,7 +73,7 @@ def get_replication_status(context: NodeContext, members: list[MemberSchema]) ->
 def list_feed_warnings(tx: Transaction) -> list[str]:
     """Return warnings about inventory feeds that need the operator's attention."""
     warnings = []
-    for feed in tx.feeds.list_all():
+    for feed in tx.table(FeedTable).list_all():
         if feed.pending_confirmation is not None:
             text = _(
                 "Feed {name} is paused and needs confirmation: {reason} Check the source and, if it is correct, "
@@ -86,7 +88,7 @@ def list_feed_warnings(tx: Transaction) -> list[str]:
         else:
             continue
         warnings.append(text)
-    for name, number, reason in tx.feed_sales.list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
+    for name, number, reason in tx.table(FeedSaleTable).list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
         warnings.append(
             ngettext(
                 "{name} has not been notified of {number} sale made here: {reason} It may oversell the item.",

@@ -46,7 +46,6 @@ class LocalRpcClient:
     is_running = False
 
     def __init__(self, data_dir: DataDirectory, passphrase: str | None) -> None:
-        registry.register_message_handlers()
         upgrade_notice = upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment())
         self._context, self._lock = open_context(data_dir, Environment(), passphrase)
         self._context.consensus.heartbeats.is_node_running = False

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.features import find_owner
 from coopnode.common.rpc import RequestT, RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -43,6 +44,8 @@ class RpcOperation:
         """
         if not request.is_binary:
             _validate_storable(request)
+        if not self.is_read_only and (module := find_owner(self.request_type)):
+            tx.modules.enable(module)
         result = self.handler(tx, context, request)
         return (result, PostCommit()) if self.is_read_only else result
 

@@ -14,7 +14,7 @@ from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.keystore import SecretDecryptionError
 from coopnode.integrations.deliveries import RETRY_DELAYS_S, SignedRequest, build_request
-from coopnode.modules.punchout.tables import PUNCHOUT_JOB
+from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, open_client
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
@@ -91,6 +91,6 @@ JOB_KINDS = (
         Message("PunchOut document"),
         _send_document,
         RETRY_DELAYS_S,
-        discard=lambda tx, _context, job: tx.punchout.delete_document(job.subject_id, job.key),
+        discard=lambda tx, _context, job: tx.table(PunchOutTable).delete_document(job.subject_id, job.key),
     ),
 )

@@ -8,7 +8,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.node.job_kinds import get_job_kind
+from coopnode.node.registry import get_job_kind
 from coopnode.node.rpc_schemas import ChangedJobs, DiscardJobs, FailedJobList, FailedJobView, ListFailedJobs, RetryJobs
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction

@@ -36,7 +36,7 @@ from coopnode.protocol.governance.state import DORMANT
 from coopnode.storage import Transaction, snapshot
 
 with lazy_imports():
-    from coopnode.common import opening_hours
+    from coopnode.catalog import opening_hours
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:

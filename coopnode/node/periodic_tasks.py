@@ -16,6 +16,8 @@ from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.supervision import TaskWork, idle, repeat, report_progress
 from coopnode.governance import countersignatures
 from coopnode.integrations import idempotency
+from coopnode.modules.punchout.tables import PunchOutTable
+from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.storage import Transaction
 from coopnode.treasury import totals
 
@@ -66,7 +68,7 @@ async def run_standing_orders(host: NodeHost) -> None:
 
     def list_due(tx: Transaction) -> list[bytes]:
         restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
-        return tx.standing_orders.list_due(context.env.now_ms(), restored_ms, MAX_STANDING_ORDERS_PER_RUN)
+        return tx.table(StandingOrderTable).list_due(context.env.now_ms(), restored_ms, MAX_STANDING_ORDERS_PER_RUN)
 
     for standing_id in await host.read(list_due):
         await scheduler.process_standing_order(host, standing_id)
@@ -79,4 +81,4 @@ def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
 
 def _expire_integration_data(tx: Transaction, context: NodeContext) -> None:
     idempotency.purge_expired(tx, context.env.now_ms())
-    tx.punchout.delete_sessions(context.env.now_ms())
+    tx.table(PunchOutTable).delete_sessions(context.env.now_ms())

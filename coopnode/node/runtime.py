@@ -33,12 +33,13 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.core.supervision import TaskWork, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
+from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.storefronts.domains import StorefrontDomains
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
 from coopnode.node.https.manager import CertificateManager
-from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
+from coopnode.node.registry import get_job_kind
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
 from coopnode.p2p.admission import close_replaced_sessions
@@ -98,7 +99,6 @@ class NodeRuntime:
     """A member's running node. `url` is set between `start` and `stop`."""
 
     def __init__(self, context: NodeContext, indexer: SearchIndexer | None = None) -> None:
-        registry.register_message_handlers()
         self.context = context
         self.indexer = indexer or SearchIndexer(context.data_dir.index, context.database)
         self.recent_changes = ChangeFeed(f"{context.env.now_ms():x}")
@@ -182,7 +182,7 @@ class NodeRuntime:
         )
         for name, work in tasks:
             self._start_task(name, work)
-        if await self.read(lambda tx: tx.feeds.list_all()):
+        if await self.read(lambda tx: tx.table(FeedTable).list_all()):
             self.feeds.wake()
         await self.start_coop_services()
 

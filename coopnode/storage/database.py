@@ -12,25 +12,13 @@ import sqlite3
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from coopnode.modules.bank.tables import BankTransactionTable
-from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.feeds.tables import FeedTable
-from coopnode.modules.feeds.writeback.tables import FeedSaleTable
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.modules.punchout.tables import PunchOutTable
-from coopnode.modules.rfqs.tables import RfqResponseTable
-from coopnode.modules.shopping.reorder.tables import ReorderRuleTable
-from coopnode.modules.shopping.tables import ShoppingTable
-from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.modules.storefronts.tables import StorefrontTable
-from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
+from coopnode.storage.module_states import ModuleStateTable
 from coopnode.storage.tables.api_tokens import ApiTokenTable
 from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.blocks import BlockTable
@@ -113,6 +101,7 @@ class Transaction:
 
     connection: sqlite3.Connection
     meta: MetaTable
+    modules: ModuleStateTable
     gossip_items: GossipItemTable
     catalogs: CatalogTable
     blocks: BlockTable
@@ -127,36 +116,29 @@ class Transaction:
     sessions: SessionTable
     buyer_users: BuyerUserTable
     buyer_accounts: BuyerAccountTable
-    standing_orders: StandingOrderTable
-    companies: CompanyTable
     audit_log: AuditLogTable
-    shopping: ShoppingTable
     large_carts: LargeCartTable
-    price_lists: PriceListTable
-    feeds: FeedTable
-    reorder_rules: ReorderRuleTable
     messages: MessageTable
     relay: RelayTable
     orders: OrderTable
     delivery_bookings: DeliveryBookingTable
     issued_invoices: IssuedInvoiceTable
-    trade_accounts: TradeAccountTable
     legal_texts: LegalTextTable
     api_tokens: ApiTokenTable
     jobs: JobTable
     webhooks: WebhookTable
-    bank_transactions: BankTransactionTable
     treasury_sales: TreasurySaleTable
     treasury_totals: TreasuryTotalsTable
-    storefronts: StorefrontTable
     notifications: NotificationTable
     email_subscriptions: EmailSubscriptionTable
     listing_reports: ListingReportTable
-    feed_sales: FeedSaleTable
-    goal_rooms: GoalRoomTable
-    rfq_responses: RfqResponseTable
     offers: OfferTable
-    punchout: PunchOutTable
+    _module_tables: dict[object, Any] = field(default_factory=dict)
+
+    def table(self, table_type: Callable[[Transaction], T]) -> T:
+        """Return the accessor of a module's tables, a `ModuleTable`."""
+        table: T = self._module_tables.get(table_type) or self._module_tables.setdefault(table_type, table_type(self))
+        return table
 
     def begin_savepoint(self) -> None:
         """Start a part of a write transaction that can be undone on its own. Savepoints nest."""
@@ -168,6 +150,7 @@ class Transaction:
             self.connection.execute("ROLLBACK TO item")
             self.catalogs.clear_cache()
             self.gossip_items.clear_cache()
+            self.modules.clear_cache()
         self.connection.execute("RELEASE item")
 
 
@@ -223,6 +206,7 @@ class Database:
         try:
             changes_before = connection.total_changes
             connection.execute("BEGIN IMMEDIATE")
+            self._writer.modules.clear_cache()
             result = work()
             connection.execute("COMMIT")
         except BaseException as error:
@@ -273,6 +257,7 @@ class Database:
             tx = self._local.tx = bind_tables(connection, self._chunk_cache)
         try:
             tx.connection.execute("BEGIN")
+            tx.modules.clear_cache()
             return function(tx, *args, **kwargs)
         except sqlite3.Error as error:
             raise translate_error(error, self.path) from error
@@ -336,6 +321,7 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
     return Transaction(
         connection,
         MetaTable(connection),
+        ModuleStateTable(connection),
         GossipItemTable(connection),
         CatalogTable(connection, chunk_cache),
         BlockTable(connection),
@@ -350,36 +336,23 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
         SessionTable(connection),
         BuyerUserTable(connection),
         BuyerAccountTable(connection),
-        StandingOrderTable(connection),
-        CompanyTable(connection),
         AuditLogTable(connection),
-        ShoppingTable(connection),
         LargeCartTable(connection),
-        PriceListTable(connection),
-        FeedTable(connection),
-        ReorderRuleTable(connection),
         MessageTable(connection),
         RelayTable(connection),
         OrderTable(connection),
         DeliveryBookingTable(connection),
         IssuedInvoiceTable(connection),
-        TradeAccountTable(connection),
         LegalTextTable(connection),
         ApiTokenTable(connection),
         jobs,
         WebhookTable(connection, jobs),
-        BankTransactionTable(connection),
         TreasurySaleTable(connection),
         TreasuryTotalsTable(connection),
-        StorefrontTable(connection),
         NotificationTable(connection, jobs),
         EmailSubscriptionTable(connection),
         ListingReportTable(connection),
-        FeedSaleTable(connection, jobs),
-        GoalRoomTable(connection),
-        RfqResponseTable(connection),
         OfferTable(connection),
-        PunchOutTable(connection, jobs),
     )
 
 

@@ -10,6 +10,12 @@ CREATE TABLE meta (
     value BLOB NOT NULL
 ) STRICT;
 
+-- The modules that this node uses or has used.
+CREATE TABLE module_states (
+    name TEXT PRIMARY KEY,
+    is_enabled INTEGER NOT NULL
+) STRICT;
+
 -- Heads, statements and identity statements in order of arrival. A newer item for a slot replaces the older one and
 -- gets a new seq, so a peer that asks for changes since a seq misses nothing.
 CREATE TABLE gossip_items (
@@ -58,6 +64,7 @@ CREATE TABLE collections (
     is_local INTEGER NOT NULL DEFAULT 1,
     UNIQUE (stream_id, name)
 ) STRICT;
+CREATE INDEX collections_by_name ON collections (name);
 
 -- Each collection's trie is split into chunks of at most 1,024 records. chunk_entries holds what the trie hashes, and
 -- chunk_bodies holds the records as received.
@@ -256,18 +263,6 @@ CREATE TABLE buyer_sessions (
     created_at_ms INTEGER NOT NULL
 ) STRICT;
 
--- Standing orders of buyer accounts, and with account 0 those of this node's member. `content` is JSON.
-CREATE TABLE standing_orders (
-    id BLOB PRIMARY KEY,
-    account_id INTEGER NOT NULL,
-    wake_at_ms INTEGER,
-    saved_at_ms INTEGER NOT NULL,
-    restored_ms INTEGER NOT NULL,
-    content BLOB NOT NULL
-) STRICT;
-CREATE INDEX standing_orders_by_account ON standing_orders (account_id);
-CREATE INDEX standing_orders_by_wake ON standing_orders (wake_at_ms, saved_at_ms, restored_ms, id);
-
 -- Saved addresses, as JSON.
 CREATE TABLE buyer_addresses (
     account_id INTEGER NOT NULL,
@@ -293,79 +288,6 @@ CREATE TABLE buyer_lists (
     encoded TEXT NOT NULL,
     updated_at_ms INTEGER NOT NULL,
     PRIMARY KEY (account_id, name)
-) STRICT;
-
--- Buyer accounts that are companies, with their keys and billing data.
-CREATE TABLE companies (
-    account_id INTEGER PRIMARY KEY,
-    customer_id BLOB NOT NULL,
-    encrypted_seed BLOB NOT NULL,
-    home_sequence INTEGER NOT NULL,
-    transfer_key BLOB NOT NULL,
-    encrypted_transfer_seed BLOB NOT NULL,
-    name TEXT NOT NULL,
-    street TEXT NOT NULL,
-    postcode TEXT NOT NULL,
-    city TEXT NOT NULL,
-    region TEXT NOT NULL,
-    country TEXT NOT NULL,
-    vat_id TEXT NOT NULL,
-    peppol TEXT NOT NULL,
-    email TEXT NOT NULL,
-    phone TEXT NOT NULL,
-    currency TEXT NOT NULL
-) STRICT;
-CREATE INDEX companies_by_customer ON companies (customer_id);
-
--- Companies' users, and invitations (without `user_id`).
-CREATE TABLE company_users (
-    account_id INTEGER NOT NULL,
-    email TEXT NOT NULL,
-    roles INTEGER NOT NULL,
-    order_limit_minor INTEGER,
-    monthly_limit_minor INTEGER,
-    language TEXT NOT NULL,
-    user_id INTEGER,
-    personal_account_id INTEGER,
-    invited_by INTEGER,
-    has_punchout_secret INTEGER NOT NULL,
-    PRIMARY KEY (account_id, email)
-) STRICT;
-CREATE INDEX company_users_by_user ON company_users (user_id);
-
--- Companies' cost centers.
-CREATE TABLE company_cost_centers (
-    account_id INTEGER NOT NULL,
-    name TEXT NOT NULL,
-    monthly_budget_minor INTEGER,
-    PRIMARY KEY (account_id, name)
-) STRICT;
-
--- Companies' checkouts, including those that await approval.
-CREATE TABLE company_purchases (
-    cart_id BLOB PRIMARY KEY,
-    account_id INTEGER NOT NULL,
-    number INTEGER NOT NULL,
-    status TEXT NOT NULL,
-    requester TEXT NOT NULL,
-    purchase_order_number TEXT NOT NULL,
-    cost_center TEXT NOT NULL,
-    created_at_ms INTEGER NOT NULL,
-    decided_by TEXT NOT NULL,
-    decided_at_ms INTEGER NOT NULL,
-    comment TEXT NOT NULL,
-    content BLOB NOT NULL,
-    encrypted_token BLOB NOT NULL
-) STRICT;
-CREATE INDEX company_purchases_by_number ON company_purchases (account_id, number);
-
--- Orders that a company has brought along from an earlier home node, with their invoices.
-CREATE TABLE company_past_orders (
-    account_id INTEGER NOT NULL,
-    thread BLOB NOT NULL,
-    summary BLOB NOT NULL,
-    documents BLOB NOT NULL,
-    PRIMARY KEY (account_id, thread)
 ) STRICT;
 
 -- Admin sessions.
@@ -399,51 +321,6 @@ CREATE TABLE audit_log (
 ) STRICT;
 CREATE INDEX audit_log_by_time ON audit_log (at_ms);
 CREATE INDEX audit_log_by_sensitivity ON audit_log (is_sensitive, id);
-
--- Import feeds and their schedules.
-CREATE TABLE feeds (
-    name TEXT PRIMARY KEY,
-    settings TEXT NOT NULL,
-    secret BLOB,
-    paused INTEGER NOT NULL,
-    next_run_ms INTEGER NOT NULL,
-    failures INTEGER NOT NULL,
-    source_version TEXT NOT NULL,
-    last_error TEXT,
-    pending_confirmation TEXT
-) STRICT;
-
--- The feed that owns each record, and the record's ID in the source system.
-CREATE TABLE feed_records (
-    collection TEXT NOT NULL,
-    key BLOB NOT NULL,
-    feed TEXT NOT NULL,
-    remote_id TEXT NOT NULL DEFAULT '',
-    PRIMARY KEY (collection, key)
-) STRICT, WITHOUT ROWID;
-CREATE INDEX feed_records_by_feed ON feed_records (feed, collection);
-
--- Log of feed runs.
-CREATE TABLE feed_runs (
-    id INTEGER PRIMARY KEY AUTOINCREMENT,
-    feed TEXT NOT NULL,
-    created_ms INTEGER NOT NULL,
-    report TEXT NOT NULL
-) STRICT;
-CREATE INDEX feed_runs_by_feed ON feed_runs (feed, id);
-
--- Shopping lists.
-CREATE TABLE shopping_lists (
-    name TEXT PRIMARY KEY,
-    encoded TEXT NOT NULL,
-    updated_at_ms INTEGER NOT NULL
-) STRICT, WITHOUT ROWID;
-
--- The product last chosen for a shopping list line.
-CREATE TABLE shopping_preferences (
-    line_key TEXT PRIMARY KEY,
-    preference TEXT NOT NULL
-) STRICT, WITHOUT ROWID;
 
 -- This member's products, for searching and sorting. Derived from the catalog, pending_edits and unpublished_listings.
 CREATE TABLE inventory_index (
@@ -492,56 +369,6 @@ CREATE TABLE price_schedules (
 ) STRICT;
 CREATE INDEX price_schedules_by_time ON price_schedules (next_change_ms);
 
--- Contract price lists, both this member's and those received for the customers on this node.
-CREATE TABLE price_lists (
-    id INTEGER NOT NULL,
-    seller BLOB NOT NULL,
-    name TEXT NOT NULL,
-    version INTEGER NOT NULL,
-    currency TEXT NOT NULL,
-    tax_included INTEGER,
-    line_count INTEGER NOT NULL,
-    PRIMARY KEY (seller, name)
-) STRICT;
-CREATE INDEX price_lists_by_id ON price_lists (id);
-
-CREATE TABLE price_list_lines (
-    list_id INTEGER NOT NULL,
-    position INTEGER NOT NULL,
-    part_key TEXT NOT NULL,
-    sku TEXT NOT NULL,
-    min_quantity INTEGER NOT NULL,
-    unit_price_minor TEXT,
-    discount_bp INTEGER NOT NULL,
-    from_ms INTEGER NOT NULL,
-    until_ms INTEGER NOT NULL,
-    part_number TEXT NOT NULL,
-    category TEXT NOT NULL,
-    tag TEXT NOT NULL,
-    applies_to_tiers INTEGER NOT NULL,
-    PRIMARY KEY (list_id, sku, position)
-) STRICT, WITHOUT ROWID;
-CREATE INDEX price_list_lines_by_position ON price_list_lines (list_id, position);
-CREATE INDEX price_list_lines_by_part_number ON price_list_lines (list_id, part_key) WHERE part_key <> '';
-
-CREATE TABLE price_list_customers (
-    customer_id BLOB NOT NULL,
-    list_id INTEGER NOT NULL,
-    PRIMARY KEY (customer_id, list_id)
-) STRICT, WITHOUT ROWID;
-CREATE INDEX price_list_customers_by_list ON price_list_customers (list_id);
-
--- The direct messages that carry a price list from its seller to a home node. Part 0 is a head.
-CREATE TABLE price_list_messages (
-    seller BLOB NOT NULL,
-    name TEXT NOT NULL,
-    home BLOB NOT NULL,
-    revision INTEGER NOT NULL,
-    part INTEGER NOT NULL,
-    size INTEGER NOT NULL,
-    PRIMARY KEY (seller, name, home, revision, part)
-) STRICT, WITHOUT ROWID;
-
 -- Carts that are too large for a cookie.
 CREATE TABLE large_carts (
     token TEXT PRIMARY KEY,
@@ -550,29 +377,6 @@ CREATE TABLE large_carts (
     data TEXT NOT NULL
 ) STRICT;
 CREATE INDEX large_carts_by_age ON large_carts (is_guest, updated_ms);
-
--- Reorder points per SKU.
-CREATE TABLE reorder_rules (
-    sku TEXT PRIMARY KEY,
-    reorder_point_milli INTEGER NOT NULL,
-    line TEXT NOT NULL
-) STRICT;
-
--- Sales to report to source systems.
-CREATE TABLE feed_sales (
-    reference TEXT PRIMARY KEY,
-    feed TEXT NOT NULL,
-    remote_id TEXT NOT NULL,
-    sku TEXT NOT NULL,
-    location TEXT NOT NULL,
-    quantity_change INTEGER NOT NULL,
-    sold_at_ms INTEGER NOT NULL,
-    status TEXT NOT NULL,
-    settled_ms INTEGER NOT NULL,
-    remaining_stock TEXT NOT NULL,
-    last_error TEXT
-) STRICT;
-CREATE INDEX feed_sales_by_feed ON feed_sales (feed, status);
 
 -- Direct messages, sent and received.
 CREATE TABLE messages (
@@ -703,71 +507,6 @@ CREATE TABLE issued_invoices (
     PRIMARY KEY (issued_ms, number, kind)
 ) STRICT, WITHOUT ROWID;
 
--- Trade accounts of this member's customers, and those that this member and its companies have with suppliers.
-CREATE TABLE trade_accounts (
-    seller BLOB NOT NULL,
-    customer_id BLOB NOT NULL,
-    home BLOB NOT NULL,
-    name TEXT NOT NULL,
-    status TEXT NOT NULL,
-    price_list TEXT NOT NULL,
-    currency TEXT NOT NULL,
-    credit_limit_minor INTEGER NOT NULL,
-    payment_days INTEGER NOT NULL,
-    monthly_invoice INTEGER NOT NULL,
-    exemption_reason TEXT NOT NULL,
-    vat_id_verified INTEGER NOT NULL,
-    note TEXT NOT NULL,
-    details TEXT NOT NULL,
-    statement TEXT NOT NULL,
-    sequence INTEGER NOT NULL,
-    answered_revision INTEGER NOT NULL,
-    application_revision INTEGER NOT NULL,
-    application_thread BLOB NOT NULL,
-    terms_revision INTEGER NOT NULL,
-    terms_thread BLOB NOT NULL,
-    statement_revision INTEGER NOT NULL,
-    statement_thread BLOB NOT NULL,
-    updated_at_ms INTEGER NOT NULL,
-    candidate BLOB NOT NULL,
-    transfer_key BLOB NOT NULL,
-    home_revision INTEGER NOT NULL,
-    PRIMARY KEY (customer_id, seller)
-) STRICT;
-CREATE INDEX trade_accounts_by_status ON trade_accounts (status, seller);
-
--- This member's sales on account, derived from their messages.
-CREATE TABLE trade_orders (
-    thread BLOB PRIMARY KEY,
-    customer_id BLOB NOT NULL,
-    created_at_ms INTEGER NOT NULL,
-    is_held INTEGER NOT NULL,
-    balance_minor INTEGER NOT NULL,
-    prepaid_minor INTEGER NOT NULL,
-    uninvoiced_since_ms INTEGER,
-    invoices TEXT NOT NULL
-) STRICT;
-CREATE INDEX trade_orders_by_customer ON trade_orders (customer_id, balance_minor, prepaid_minor);
-CREATE INDEX trade_orders_uninvoiced ON trade_orders (uninvoiced_since_ms) WHERE uninvoiced_since_ms IS NOT NULL;
-
--- Top-ups and repayments of the prepaid credit that this member holds.
-CREATE TABLE trade_credits (
-    thread BLOB PRIMARY KEY,
-    customer_id BLOB NOT NULL,
-    at_ms INTEGER NOT NULL,
-    amount_minor INTEGER NOT NULL,
-    currency TEXT NOT NULL,
-    reference TEXT NOT NULL
-) STRICT;
-CREATE INDEX trade_credits_by_customer ON trade_credits (customer_id);
-
--- The orders on each of this member's monthly invoices, by the invoice's payment reference.
-CREATE TABLE collective_invoice_orders (
-    reference TEXT NOT NULL,
-    thread BLOB NOT NULL,
-    PRIMARY KEY (reference, thread)
-) STRICT, WITHOUT ROWID;
-
 -- The versions of sellers' legal texts that orders refer to.
 CREATE TABLE legal_texts (
     member BLOB NOT NULL,
@@ -797,47 +536,6 @@ CREATE TABLE idempotency_keys (
     response BLOB
 ) STRICT;
 CREATE INDEX idempotency_keys_by_age ON idempotency_keys (created_at_ms);
-
--- Each company's link to its procurement system.
-CREATE TABLE punchout_connections (
-    account_id INTEGER PRIMARY KEY,
-    identity TEXT NOT NULL,
-    secret BLOB NOT NULL,
-    return_urls TEXT NOT NULL,
-    outbound_url TEXT NOT NULL,
-    outbound_secret BLOB NOT NULL
-) STRICT;
-CREATE INDEX punchout_connections_by_identity ON punchout_connections (identity);
-
--- Visits from procurement systems, and their unused start links.
-CREATE TABLE punchout_sessions (
-    token_hash BLOB PRIMARY KEY,
-    account_id INTEGER NOT NULL,
-    expires_at_ms INTEGER NOT NULL,
-    content BLOB NOT NULL
-) STRICT;
-
--- Purchase orders received by cXML.
-CREATE TABLE punchout_orders (
-    cart_id BLOB PRIMARY KEY,
-    account_id INTEGER NOT NULL,
-    content BLOB NOT NULL
-) STRICT;
-
--- cXML confirmations and ship notices.
-CREATE TABLE punchout_documents (
-    account_id INTEGER NOT NULL,
-    number INTEGER NOT NULL,
-    cart_id BLOB NOT NULL,
-    thread BLOB NOT NULL,
-    subject TEXT NOT NULL,
-    digest BLOB NOT NULL,
-    payload_id TEXT NOT NULL,
-    created_at_ms INTEGER NOT NULL,
-    request TEXT NOT NULL,
-    PRIMARY KEY (account_id, number)
-) STRICT;
-CREATE INDEX punchout_documents_by_order ON punchout_documents (thread);
 
 -- Background jobs, and the items that background tasks have set aside.
 CREATE TABLE jobs (
@@ -947,36 +645,6 @@ CREATE TABLE payment_emails (
 ) STRICT;
 CREATE INDEX payment_emails_by_thread ON payment_emails (thread);
 
--- Credits, and debits that may concern an order, from the member's bank statements.
-CREATE TABLE bank_transactions (
-    id TEXT PRIMARY KEY,
-    booked_on TEXT NOT NULL,
-    amount_minor INTEGER NOT NULL,
-    currency TEXT NOT NULL,
-    remittance TEXT NOT NULL,
-    name TEXT NOT NULL,
-    iban TEXT NOT NULL,
-    bank_reference TEXT NOT NULL,
-    is_reversal INTEGER NOT NULL,
-    format TEXT NOT NULL,
-    account TEXT NOT NULL,
-    closing_minor INTEGER,
-    status TEXT NOT NULL,
-    review_reason TEXT NOT NULL
-) STRICT;
-CREATE INDEX bank_transactions_by_date ON bank_transactions (booked_on);
-CREATE INDEX bank_transactions_by_status ON bank_transactions (status, booked_on);
-
--- The parts of bank transactions that are recorded on orders.
-CREATE TABLE bank_allocations (
-    transaction_id TEXT NOT NULL,
-    number INTEGER NOT NULL,
-    thread BLOB NOT NULL,
-    amount_minor INTEGER NOT NULL,
-    outcome TEXT NOT NULL,
-    PRIMARY KEY (transaction_id, number)
-) STRICT, WITHOUT ROWID;
-
 -- Notifications that have not been seen on their page.
 CREATE TABLE notifications (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -1012,150 +680,6 @@ CREATE TABLE treasury_sales (
 CREATE INDEX treasury_sales_by_thread ON treasury_sales (thread);
 CREATE INDEX treasury_sales_by_account ON treasury_sales (month, currency, counterparty);
 CREATE INDEX treasury_sales_by_unpublished ON treasury_sales (month) WHERE published = 0;
-
--- Storefront commissions per order.
-CREATE TABLE commissions (
-    seller BLOB NOT NULL,
-    thread BLOB NOT NULL,
-    curator BLOB NOT NULL,
-    storefront TEXT NOT NULL,
-    number TEXT NOT NULL,
-    currency TEXT NOT NULL,
-    amount_minor INTEGER NOT NULL,
-    is_due INTEGER NOT NULL,
-    at_ms INTEGER NOT NULL,
-    paid_minor INTEGER NOT NULL,
-    on_statement INTEGER NOT NULL DEFAULT 0,
-    PRIMARY KEY (seller, thread)
-) STRICT, WITHOUT ROWID;
-
--- Daily visit counts of this member's storefronts. `day` counts from the Unix epoch, in UTC.
-CREATE TABLE storefront_views (
-    storefront TEXT NOT NULL,
-    day INTEGER NOT NULL,
-    visits INTEGER NOT NULL,
-    embed_views INTEGER NOT NULL,
-    PRIMARY KEY (storefront, day)
-) STRICT, WITHOUT ROWID;
-
--- Accepted orders that came through this member's storefronts, with or without a commission.
-CREATE TABLE storefront_orders (
-    thread BLOB PRIMARY KEY,
-    storefront TEXT NOT NULL,
-    at_ms INTEGER NOT NULL
-) STRICT, WITHOUT ROWID;
-
--- Requests to show a seller's listings in a storefront.
-CREATE TABLE license_requests (
-    seller BLOB NOT NULL,
-    curator BLOB NOT NULL,
-    thread BLOB NOT NULL,
-    storefront TEXT NOT NULL,
-    text TEXT NOT NULL,
-    at_ms INTEGER NOT NULL,
-    status TEXT NOT NULL,
-    rejection_reason TEXT NOT NULL,
-    PRIMARY KEY (seller, curator)
-) STRICT, WITHOUT ROWID;
-
--- Signed goal room entries.
-CREATE TABLE room_entries (
-    entry_id BLOB PRIMARY KEY,
-    room BLOB NOT NULL,
-    data BLOB NOT NULL,
-    payload BLOB,
-    received_ms INTEGER NOT NULL
-) STRICT;
-CREATE INDEX room_entries_by_room ON room_entries (room);
-
--- One summary row per goal room and local seat.
-CREATE TABLE room_seats (
-    room BLOB NOT NULL,
-    seat INTEGER NOT NULL,
-    title TEXT NOT NULL,
-    role TEXT NOT NULL,
-    status TEXT NOT NULL,
-    pending_actions TEXT NOT NULL,
-    participant_count INTEGER NOT NULL,
-    due_ms INTEGER NOT NULL,
-    changed_ms INTEGER NOT NULL,
-    PRIMARY KEY (room, seat)
-) STRICT, WITHOUT ROWID;
-
--- Sync state of each goal room.
-CREATE TABLE rooms (
-    room BLOB PRIMARY KEY,
-    received_ms INTEGER NOT NULL,
-    removed INTEGER NOT NULL,
-    delivery_pending INTEGER NOT NULL,
-    request_key BLOB NOT NULL,
-    requested_ms INTEGER NOT NULL
-) STRICT, WITHOUT ROWID;
-
--- The entries that were sent to each participant.
-CREATE TABLE room_deliveries (
-    room BLOB NOT NULL,
-    member_id BLOB NOT NULL,
-    entry_id BLOB NOT NULL,
-    PRIMARY KEY (room, member_id, entry_id)
-) STRICT, WITHOUT ROWID;
-
--- Progress through each message thread that carries room entries.
-CREATE TABLE room_threads (
-    thread BLOB PRIMARY KEY,
-    room BLOB NOT NULL,
-    last_seq INTEGER NOT NULL
-) STRICT, WITHOUT ROWID;
-
--- Requests to erase a room that could not be verified yet, and tombstones of erased rooms.
-CREATE TABLE room_erasure_requests (
-    room BLOB NOT NULL,
-    member_id BLOB NOT NULL,
-    PRIMARY KEY (room, member_id)
-) STRICT, WITHOUT ROWID;
-CREATE TABLE erased_rooms (
-    room BLOB PRIMARY KEY,
-    guest_opened_ms INTEGER  -- when a guest of this node opened it, for the hourly quota
-) STRICT, WITHOUT ROWID;
-
--- Guests who take part in a goal room through this node.
-CREATE TABLE room_guests (
-    token_hash BLOB PRIMARY KEY,
-    room BLOB NOT NULL,
-    seat INTEGER NOT NULL,
-    encrypted_token BLOB NOT NULL,
-    email TEXT NOT NULL
-) STRICT, WITHOUT ROWID;
-
--- Parts of the encrypted files in goal rooms.
-CREATE TABLE room_file_parts (
-    room BLOB NOT NULL,
-    hash BLOB NOT NULL,
-    data BLOB NOT NULL,
-    PRIMARY KEY (room, hash)
-) STRICT;
-
--- This member's offers in goal rooms, with the order status last reported there.
-CREATE TABLE room_offers (
-    room BLOB NOT NULL,
-    key BLOB NOT NULL,
-    offer BLOB NOT NULL,
-    status TEXT NOT NULL,
-    PRIMARY KEY (room, key)
-) STRICT, WITHOUT ROWID;
-
--- Responses to requests for quotation.
-CREATE TABLE rfq_responses (
-    thread BLOB PRIMARY KEY,
-    requester BLOB NOT NULL,
-    responder BLOB NOT NULL,
-    rfq_key TEXT NOT NULL,
-    kind TEXT NOT NULL,
-    text TEXT NOT NULL,
-    skus TEXT NOT NULL,
-    at_ms INTEGER NOT NULL,
-    room BLOB
-) STRICT, WITHOUT ROWID;
 
 -- Monthly totals that each member published, per trading partner.
 CREATE TABLE treasury_accounts (
@@ -1262,21 +786,6 @@ CREATE TABLE listing_reports (
     status TEXT NOT NULL,
     decided_ms INTEGER,
     decision_reason TEXT NOT NULL
-) STRICT;
-
--- Goal room reminders.
-CREATE TABLE room_reminders (
-    room BLOB,
-    seat INTEGER,
-    at_ms INTEGER NOT NULL,
-    PRIMARY KEY (room, seat)
-) STRICT;
-
--- Archived testimonials.
-CREATE TABLE room_testimonials (
-    key BLOB PRIMARY KEY,
-    data BLOB NOT NULL,
-    title TEXT NOT NULL
 ) STRICT;
 
 -- When the last quote reservation expires, per requester and SKU.

@@ -1,6 +1,8 @@
 """Schema migrations.
 
-Never edit a released migration; append a new one. Function names are recorded in the database and must not change.
+Never edit a released migration; append a new one. Their names are recorded in the database and must not change.
+A module's migrations are the SQL files in its `migrations/`. They run whether or not it is enabled, so that all
+backups have one shape.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ from binascii import crc32
 from collections.abc import Callable
 from typing import Any
 
+from coopnode.common.features import get_modules
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
 
@@ -19,15 +22,25 @@ with lazy_imports():
 MIGRATION_SET = "coopnode"
 
 
-def v001_baseline(db: Any) -> None:
-    """Create the baseline schema."""
-    _execute_statements(db, INITIAL_SCHEMA_SQL)
+def _create_migration(name: str, sql: str) -> Callable[[Any], None]:
+    """Return a migration whose recorded name ends in a fingerprint, so that an edited one is recognized."""
+    sql = re.sub("--.*", "", sql)
+
+    def migrate(db: Any) -> None:
+        _execute_statements(db, sql)
+
+    migrate.__name__ = f"{name}_{crc32(''.join(sql.split()).encode()):08x}"
+    return migrate
 
 
-# The baseline changes between releases, so its recorded name includes a fingerprint of the SQL without comments.
-v001_baseline.__name__ += f"_{crc32(''.join(re.sub('--.*', '', INITIAL_SCHEMA_SQL).split()).encode()):08x}"
-
-MIGRATIONS: list[Callable[[Any], None]] = [v001_baseline]
+MIGRATIONS = [
+    _create_migration("v001_baseline", INITIAL_SCHEMA_SQL),
+    *(
+        _create_migration(f"{name}.{path.stem}", path.read_text("utf-8"))
+        for name, module in get_modules().items()
+        for path in sorted(module.directory.glob("migrations/*.sql"))
+    ),
+]
 """All migrations, in order. Listing them needs no sqlite-utils, so a node with a current schema never imports it."""
 
 

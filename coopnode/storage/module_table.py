@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from coopnode.common.features import Module, find_owner
-from coopnode.storage.database import Transaction
+
+if TYPE_CHECKING:
+    from coopnode.storage.database import Transaction
 
 
 class ModuleTable:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import events
@@ -84,8 +85,8 @@ def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
         if message.kind == events.ORDER_MESSAGE_KIND:
             tx.orders.defer(message.thread_id, now_ms)
     for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entries").fetchall():
-        tx.goal_rooms.add_room(room_id, now_ms)
-        tx.goal_rooms.set_delivery_pending(room_id)
+        tx.table(GoalRoomTable).add_room(room_id, now_ms)
+        tx.table(GoalRoomTable).set_delivery_pending(room_id)
 
 
 def delete_signed_rows(tx: Transaction, table: str, rowids: list[int]) -> None:

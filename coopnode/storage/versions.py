@@ -32,7 +32,7 @@ UNKNOWN_SCHEMA_MESSAGE = (
     "This database has a schema that this version of coopnode does not know and cannot upgrade. Use the version that "
     "created it, or export your data with that version and start with a new data directory. Nothing was changed."
 )
-_BASELINE_NAME = re.compile(r"v001_baseline(_[0-9a-f]{8})?")
+_BASELINE_NAME = re.compile(r"(\w+\.)?v001_baseline(_[0-9a-f]{8})?")
 
 
 def describe_incompatible_schema(connection: sqlite3.Connection) -> str:

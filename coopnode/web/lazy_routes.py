@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any, NoReturn
 
 from aiohttp import web
@@ -17,12 +17,17 @@ class LazyRoutes(web.AbstractResource):
     """The routes that *create_routes* returns, all of whose paths start with one of *prefixes*.
 
     The application's own routes are tried first, and then the groups in the order in which they were registered.
-    *create_routes* runs on a worker thread.
+    *create_routes* runs on a worker thread. While *condition* returns False, the routes do not exist.
     """
 
-    def __init__(self, prefixes: tuple[str, ...], create_routes: Callable[[], Iterable[web.AbstractRouteDef]]) -> None:
+    def __init__(
+        self,
+        prefixes: tuple[str, ...],
+        create_routes: Callable[[], Iterable[web.AbstractRouteDef]],
+        condition: Callable[[], Awaitable[bool]] | None = None,
+    ) -> None:
         super().__init__()
-        self._prefixes, self._create_routes = prefixes, create_routes
+        self._prefixes, self._create_routes, self._condition = prefixes, create_routes, condition
         self._router: web.UrlDispatcher | None = None
 
     def _load(self) -> web.UrlDispatcher:
@@ -35,7 +40,9 @@ class LazyRoutes(web.AbstractResource):
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
         """Return the matching route, or else the methods that the request's path allows."""
-        if not request.rel_url.path_safe.startswith(self._prefixes):
+        if not request.rel_url.path_safe.startswith(self._prefixes) or (
+            self._condition and not await self._condition()
+        ):
             return None, set()
         # The imports take hundreds of milliseconds, during which other requests must go on.
         router = await asyncio.to_thread(self._load) if self._router is None else self._router

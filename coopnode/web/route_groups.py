@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import cache
+from collections.abc import Iterable, Iterator
+from functools import cache, partial
 
 from aiohttp import web
 
+from coopnode.common.features import Manifest, Module, list_manifests
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web import tunnel_server
@@ -82,6 +83,7 @@ def add_route_groups(
         yield from verifier.create_routes()
 
     for group in (
+        *_list_declared_groups(services),
         LazyRoutes(
             ("/coop/", "/circuit/"),
             lambda: [*get_peer_routes(), *tunnel_server.create_plaintext_rejections(get_tunnel_only_routes())],
@@ -93,3 +95,25 @@ def add_route_groups(
     ):
         app.router.register_resource(group)
     tunnel_app.router.register_resource(LazyRoutes(("/",), create_tunnel_routes))
+
+
+def _list_declared_groups(services: WebServices) -> Iterator[LazyRoutes]:
+    """Yield a group for each file in the manifests. Modules come first, as their paths may lie below the base's."""
+
+    def create_routes(manifest: Manifest, file: str) -> Iterable[web.RouteDef]:
+        return list(manifest.import_file(file).create_routes(services))
+
+    def create_admin_routes(manifest: Manifest, file: str) -> Iterable[web.RouteDef]:
+        from coopnode.web.admin.auth import AdminAuth
+
+        return list(manifest.import_file(file).create_routes(AdminAuth(services.node, services.cache)))
+
+    async def is_enabled(module: Module) -> bool:
+        return await services.node.read(lambda tx: tx.modules.is_enabled(module))
+
+    for manifest in reversed(list_manifests()):
+        condition = partial(is_enabled, manifest) if isinstance(manifest, Module) and manifest.is_opt_in else None
+        for file, prefixes in manifest.routes.items():
+            yield LazyRoutes(tuple(prefixes), partial(create_routes, manifest, file), condition)
+        for file, prefixes in manifest.admin_routes.items():
+            yield LazyRoutes(tuple(prefixes), partial(create_admin_routes, manifest, file))

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from playwright.async_api import Browser, Page, expect
 
-from coopnode.modules.rfqs.tables import RfqResponseRow
+from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
@@ -73,4 +73,4 @@ async def store_response(shop: RunningNode, responder_id: bytes) -> None:
     request = RfqResponseRow(
         thread_id, context.member_id, responder_id, key, "help", "I measure it first.", "", context.env.now_ms()
     )
-    await shop.node.write(lambda tx: tx.rfq_responses.save(request))
+    await shop.node.write(lambda tx: tx.table(RfqResponseTable).save(request))

@@ -9,6 +9,7 @@ import aiohttp
 import pytest
 
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.orders.rpc_schemas import ListOrders
@@ -39,7 +40,7 @@ async def test_buyer_only_member_on_a_light_node(tmp_path: Path, monkeypatch: py
         await anna.node.execute(ImportPriceList("Secret terms", lines, "EUR", customers=["bert"]))
         await wait_until(
             lambda: bert.context.database.read(
-                lambda tx: bool(tx.price_lists.list_by_customer(bert.context.member_id))
+                lambda tx: bool(tx.table(PriceListTable).list_by_customer(bert.context.member_id))
             ),
             "for the price list",
         )

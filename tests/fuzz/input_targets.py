@@ -21,6 +21,7 @@ from warnings import catch_warnings
 from aiohttp import StreamReader
 from PIL import Image
 
+from coopnode.catalog import opening_hours
 from coopnode.catalog.search import query_parser
 from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.common import config, image_processing
@@ -37,7 +38,6 @@ from coopnode.p2p import join
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import KIB, MIB
 from coopnode.sales.cart import models as cart_models
-from coopnode.common import opening_hours
 from coopnode.web.api import routing
 from coopnode.web.api.endpoints import ENDPOINTS
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget

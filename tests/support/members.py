@@ -27,7 +27,6 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.node.registry import register_message_handlers
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.request_handlers import handle_request, indicates_rollback
 from coopnode.protocol.catalog import head as catalog_head
@@ -173,7 +172,6 @@ class MemberNode:
 
 def open_member(data_dir: DataDirectory, clock: FakeClock, name: str) -> MemberNode:
     """Open a data directory as at node startup. `name` must differ per run to get distinct instance IDs."""
-    register_message_handlers()
     context, lock = open_context(data_dir, make_environment(clock, name), None)
     return MemberNode(context, lock, clock)
 

@@ -29,23 +29,20 @@ MESSAGE_SOURCES = tuple(
     for package in (
         "accounts/audit_descriptions.py",
         "accounts/buyers",
-        "accounts/companies",
-        "accounts/standing_orders",
         "catalog",
         "common",
         "core",
-        "goal_rooms",
         "integrations",
         "governance",
         "inventory",
         "moderation",
+        "modules",
         "node",
         "p2p/join.py",
         "p2p/messaging/send_receive.py",
         "p2p/reachability",
         "p2p/sync/scheduler.py",
         "sales",
-        "shopping",
         "treasury",
         "web",
     )
@@ -84,10 +81,7 @@ ERROR_SOURCES = (
     "coopnode/common/setting_changes.py",
     "coopnode/core/isolation.py",
     "coopnode/core/own_records.py",
-    "coopnode/goal_rooms",
-    "coopnode/modules/guides/brands/operations.py",
     "coopnode/governance/guide_markup.py",
-    "coopnode/modules/guides/operations.py",
     "coopnode/governance/office_records.py",
     "coopnode/governance/operations.py",
     "coopnode/governance/parsing.py",
@@ -97,11 +91,9 @@ ERROR_SOURCES = (
     "coopnode/governance/proposal_checks.py",
     "coopnode/governance/public_views.py",
     "coopnode/governance/service.py",
-    "coopnode/integrations/punchout",
     "coopnode/inventory",
-    "coopnode/modules/hosting/management.py",
-    "coopnode/modules/hosting/supervisor.py",
-    "coopnode/modules/hosting/tenants.py",
+    "coopnode/catalog/opening_hours.py",
+    "coopnode/modules",
     "coopnode/node/https",
     "coopnode/node/scheduled_backups.py",
     "coopnode/node/settings.py",
@@ -109,7 +101,6 @@ ERROR_SOURCES = (
     "coopnode/node/succession",
     "coopnode/p2p/join.py",
     "coopnode/sales",
-    "coopnode/shopping",
     "coopnode/treasury",
     "coopnode/web/admin",
     "coopnode/web/api/catalog.py",
@@ -120,6 +111,8 @@ ERROR_SOURCES = (
     "coopnode/web/shop",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
+TERMINAL_ONLY = re.compile(r"/modules/(hub/|simulator/|.*/(cli|api)[/.])")
+"""The files of modules whose errors appear on no page."""
 TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
 MessageId = str | tuple[str, str]
 CATALOG_DATE = datetime(2026, 1, 1, tzinfo=UTC)
@@ -132,10 +125,12 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
         paths = [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py"))
         for path in paths:
             yield from _extract_from_file(path, "python", KEYWORDS)
-    for path in sorted((ROOT / "coopnode/web/templates").rglob("*.html")):
+    for path in sorted(ROOT.glob("coopnode/**/templates/**/*.html")):
         yield from _extract_from_file(path, "jinja2.ext:babel_extract", KEYWORDS)
     for source in ERROR_SOURCES:
         for path in [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py")):
+            if TERMINAL_ONLY.search(path.relative_to(ROOT).as_posix()):
+                continue
             for node in ast.walk(ast.parse(path.read_text("utf-8"))):
                 if (
                     isinstance(node, ast.Call)

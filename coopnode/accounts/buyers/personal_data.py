@@ -14,6 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import users as company_users
 from coopnode.modules.companies.company_users import leave_companies
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.standing_orders.operations import list_standing_orders
 from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders, StandingOrderView
@@ -64,7 +65,7 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
     catalog, orders, company = CatalogReader(tx, context), [], None
     if (access := company_users.find_access(tx, user.user_id)) is not None:
         user = replace(user, account_id=access.user.personal_account_id or 0)
-        purchases = tx.companies.list_purchases(access.company.account_id)
+        purchases = tx.table(CompanyTable).list_purchases(access.company.account_id)
         company = CompanyMembershipExport(
             access.company.name,
             [str(role.name).lower() for role in access.user.roles],

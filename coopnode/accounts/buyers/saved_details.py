@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping.tables import ShoppingListRow
 from coopnode.sales import addresses
@@ -38,7 +39,7 @@ def save_address(
     """Replace the address with *address_id*, or add it if there is no such address. Raises InvalidInputError."""
     address, saved = check_address(address), list_addresses(tx, account_id)
     if address_id not in saved:
-        limit = MAX_ADDRESSES if tx.companies.get(account_id) is None else MAX_COMPANY_SITES
+        limit = MAX_ADDRESSES if tx.table(CompanyTable).get(account_id) is None else MAX_COMPANY_SITES
         if len(saved) >= limit:
             raise InvalidInputError("You can save up to {limit} addresses. Delete one first.", limit=limit)
         address_id = max(saved, default=0) + 1
@@ -55,7 +56,7 @@ def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms:
     encoded = shopping_models.encode_list_link(shopping_list)
     if max(len(encoded), len(shopping_list.text)) > MAX_LIST_CHARS:
         raise InvalidInputError("This list is too long to save. Shorten it first.")
-    limit = MAX_LISTS if tx.companies.get(account_id) is None else MAX_SHARED_LISTS
+    limit = MAX_LISTS if tx.table(CompanyTable).get(account_id) is None else MAX_SHARED_LISTS
     if len({name, *(row.name for row in tx.buyer_accounts.list_lists(account_id))}) > limit:
         raise InvalidInputError("You can save up to {limit} lists. Delete one first.", limit=limit)
     tx.buyer_accounts.save_list(account_id, ShoppingListRow(name, encoded, now_ms))

@@ -25,6 +25,7 @@ from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.price_schedules import FOREVER_MS, find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
 from coopnode.inventory.rpc_schemas import ImportPreview
+from coopnode.modules.feeds.tables import FeedTable
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import unpack
@@ -157,7 +158,7 @@ class ImportPlanner:
                 if state.visibility:
                     continue
                 # A feed's products are not part of a file's range.
-                if self._is_complete and self._tx.feeds.get_origin(key.decode()) is None:
+                if self._is_complete and self._tx.table(FeedTable).get_origin(key.decode()) is None:
                     changes.append((key, state, ProductState(state.listing, state.periods, Visibility.WITHDRAWN)))
                     self._record_product(*changes[-1])
                 else:
@@ -228,7 +229,7 @@ class ImportPlanner:
             yield key, value
 
     def _find_zone(self) -> tzinfo | None:
-        from coopnode.common.opening_hours import get_time_zone  # loads a large library
+        from coopnode.catalog.opening_hours import get_time_zone  # loads a large library
 
         profile = own_records.get_own_record(self._tx, self._context, PROFILE, PROFILE_KEY)
         place = None if profile is None else unpack(profile).get("place")

@@ -2,3 +2,26 @@
 
 The node never talks to a bank. People download statements from their bank and upload payment files to it.
 """
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Bank"),
+    description=Message("Match bank statements with orders, and pay or collect monthly statements by direct debit."),
+    operations={
+        "operations": ["bank"],
+        "direct_debits.operations": ["treasury"],
+        "direct_debits.mandates": ["treasury"],
+    },
+    commands={
+        "bank": Command("cli:bank", "Selling", "Match bank statements with orders, and create transfer files."),
+        "direct-debit": Command(
+            "direct_debits.cli:direct_debit", "Governance", "Pay or collect monthly statements by SEPA direct debit."
+        ),
+    },
+    messages={"direct_debits.mandates": ["mandate"]},
+    admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury"]},
+    menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
+)

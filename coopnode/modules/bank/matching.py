@@ -17,7 +17,8 @@ from coopnode.core.rpc import parse_date_ms
 from coopnode.modules.bank import duplicates
 from coopnode.modules.bank.models import BankStatement, StatementEntry
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
-from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
+from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import PaymentKind
@@ -70,7 +71,7 @@ def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple
     incoming = [(_build_row(statement, entry), statement.opening_minor) for statement, entry in entries]
     first, last = (date.fromisoformat(pick(row.booked_on for row, _ in incoming)) for pick in (min, max))
     margin = timedelta(days=duplicates.MAX_DATE_SHIFT_DAYS)
-    stored = tx.bank_transactions.list_between(
+    stored = tx.table(BankTransactionTable).list_between(
         str(max(first, date.min + margin) - margin), str(min(last, date.max - margin) + margin)
     )
     certain, possible = duplicates.find_duplicates(incoming, stored)
@@ -93,10 +94,11 @@ def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple
             reason = ReviewReason.QUEUED if find_sales(tx, row.remittance) else ReviewReason.NO_REFERENCE
         rows.append(
             row._replace(
-                id=next(new for new in ids if tx.bank_transactions.get(new) is None), review_reason=reason.value
+                id=next(new for new in ids if tx.table(BankTransactionTable).get(new) is None),
+                review_reason=reason.value,
             )
         )
-        tx.bank_transactions.add(rows[-1])
+        tx.table(BankTransactionTable).add(rows[-1])
     return rows, len(certain)
 
 
@@ -113,7 +115,7 @@ def record_transaction(mailbox: MessageBox, row: BankTransactionRow) -> bool:
             return True
     except NodeError:  # one order that is full or still being recovered must not hold up the others
         shares = ReviewReason.NOT_RECORDED
-    mailbox.tx.bank_transactions.set_status(row.id, TransactionStatus.REVIEW.value, shares.value)
+    mailbox.tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, shares.value)
     return False
 
 
@@ -124,7 +126,7 @@ def allocate(
 
     Raises NodeError as `recording.record_payment` does, before anything is changed.
     """
-    table = mailbox.tx.bank_transactions
+    table = mailbox.tx.table(BankTransactionTable)
     earlier, on_order = table.list_allocations(row.id), _list_recorded(order, row)
     if forgotten_minor := sum(on_order) - sum(item.amount_minor for item in earlier if item.thread_id == thread_id):
         # A restore from backup recovers the orders, but not this table.
@@ -141,7 +143,7 @@ def allocate(
 def list_current_allocations(tx: Transaction, transaction_id: str) -> list[BankAllocationRow]:
     """Return the sum of a transaction's allocations for each order, without those that were undone."""
     totals: dict[bytes, BankAllocationRow] = {}
-    for row in tx.bank_transactions.list_allocations(transaction_id):
+    for row in tx.table(BankTransactionTable).list_allocations(transaction_id):
         earlier_minor = totals[row.thread_id].amount_minor if row.thread_id in totals else 0
         totals[row.thread_id] = row._replace(amount_minor=earlier_minor + row.amount_minor)
     return [row for row in totals.values() if row.amount_minor]
@@ -152,7 +154,7 @@ def find_sales(tx: Transaction, text: str) -> list[bytes]:
     references = find_payment_references(text)
     named = [row.thread_id for reference in references for row in tx.orders.list_by_payment_reference(reference)]
     return named + [
-        thread for reference in references for thread in tx.trade_accounts.list_collective_orders(reference)
+        thread for reference in references for thread in tx.table(TradeAccountTable).list_collective_orders(reference)
     ]
 
 

@@ -29,7 +29,7 @@ from coopnode.modules.bank.rpc_schemas import (
     TransactionStatus,
     TransferFile,
 )
-from coopnode.modules.bank.tables import BankTransactionRow
+from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices.settings import load_invoice_settings
@@ -83,7 +83,7 @@ def record_transactions(
 ) -> tuple[RecordingResult, PostCommit]:
     """Record a batch of queued transactions, including any that an interrupted import has left."""
     require_can_send(context)
-    mailbox, table = MessageBox(tx, context), tx.bank_transactions
+    mailbox, table = MessageBox(tx, context), tx.table(BankTransactionTable)
     queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
     batch = queued[:BATCH_SIZE]
     matched = [row for row in batch if matching.record_transaction(mailbox, row)]
@@ -100,8 +100,11 @@ def record_transactions(
 
 def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTransactions) -> BankTransactionList:
     """Return a page of imported transactions."""
-    builder, counts = views.TransactionViewBuilder(MessageBox(tx, context)), tx.bank_transactions.count_by_status()
-    rows = tx.bank_transactions.list_by_status(request.status.value, PAGE_SIZE, max(0, request.offset))
+    builder, counts = (
+        views.TransactionViewBuilder(MessageBox(tx, context)),
+        tx.table(BankTransactionTable).count_by_status(),
+    )
+    rows = tx.table(BankTransactionTable).list_by_status(request.status.value, PAGE_SIZE, max(0, request.offset))
     return BankTransactionList(
         [builder.build(row) for row in rows], {status.value: counts.get(status, 0) for status in TransactionStatus}
     )
@@ -112,7 +115,9 @@ def assign_transaction(
 ) -> tuple[BankTransactionView, PostCommit]:
     """Record all or part of a transaction under review on a sale."""
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
-    left_minor = row.amount_minor - sum(item.amount_minor for item in tx.bank_transactions.list_allocations(row.id))
+    left_minor = row.amount_minor - sum(
+        item.amount_minor for item in tx.table(BankTransactionTable).list_allocations(row.id)
+    )
     if request.expected_minor not in (None, left_minor):
         raise InvalidInputError("This transaction has changed since you viewed it. Review it and try again.")
     amount_minor = parse_price_input(request.amount, row.currency) if request.amount.strip() else abs(left_minor)
@@ -134,7 +139,7 @@ def ignore_transaction(
 ) -> tuple[BankTransactionView, PostCommit]:
     """Set aside what is left of a transaction under review."""
     row = _require_under_review(tx, request.transaction)
-    tx.bank_transactions.set_status(row.id, TransactionStatus.IGNORED.value)
+    tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.IGNORED.value)
     return _finish(MessageBox(tx, context), row.id)
 
 
@@ -146,7 +151,7 @@ def reopen_transaction(
     for allocation in matching.list_current_allocations(tx, row.id):
         order = load_sale(mailbox, allocation.thread_id)
         matching.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)
-    tx.bank_transactions.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REOPENED.value)
+    tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REOPENED.value)
     return _finish(mailbox, row.id)
 
 
@@ -182,7 +187,7 @@ def _describe_balances(statement: BankStatement) -> Message:
 
 
 def _require_transaction(tx: Transaction, transaction_id: str) -> BankTransactionRow:
-    row = tx.bank_transactions.get(transaction_id.strip().lower())
+    row = tx.table(BankTransactionTable).get(transaction_id.strip().lower())
     if row is None:
         raise NotFoundError("There is no bank transaction '{text}'.", text=truncate_input(transaction_id))
     return row

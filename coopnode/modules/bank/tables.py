@@ -5,6 +5,8 @@ from __future__ import annotations
 import sqlite3
 from typing import NamedTuple
 
+from coopnode.storage.module_table import ModuleTable
+
 
 class BankTransactionRow(NamedTuple):
     """A credit, or a debit that may concern an order."""
@@ -39,11 +41,8 @@ class BankAllocationRow(NamedTuple):
     outcome: str
 
 
-class BankTransactionTable:
+class BankTransactionTable(ModuleTable):
     """Access to the `bank_transactions` and `bank_allocations` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add(self, row: BankTransactionRow) -> None:
         """Insert a transaction."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies.tables import CompanyRole, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -34,14 +34,14 @@ def notify_administrators(
     path: str = "/account/company/settings",
 ) -> None:
     """Email all administrators of a company, as `queue_email` does."""
-    for user in tx.companies.list_users(account_id):
+    for user in tx.table(CompanyTable).list_users(account_id):
         if user.user_id is not None and CompanyRole.ADMINISTRATOR in user.roles:
             queue_email(tx, context, user, subject, text, path)
 
 
 def notify_approvers(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
     """Email the approvers if a seller's event after the first *seen_count* asks for more than a purchase covers."""
-    tx, purchase = mailbox.tx, mailbox.tx.companies.get_purchase(checkout_id)
+    tx, purchase = mailbox.tx, mailbox.tx.table(CompanyTable).get_purchase(checkout_id)
     if purchase is None:
         return
     thread_id = order.history[0].message.thread_id
@@ -55,6 +55,6 @@ def notify_approvers(mailbox: MessageBox, order: OrderState, checkout_id: bytes 
     subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
     text = Message("A seller proposes other prices, quantities or terms for this order. Accept or cancel it:")
     path = f"/order/{get_access_token(tx, mailbox.context, checkout_id)}"
-    for user in tx.companies.list_users(purchase.account_id):
+    for user in tx.table(CompanyTable).list_users(purchase.account_id):
         if user.user_id is not None and CompanyRole.APPROVER in user.roles and user.email != purchase.requester:
             queue_email(tx, mailbox.context, user, subject, text, path)

@@ -7,7 +7,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import transfer, users
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.sales.guests.rpc_schemas import CloseCompany, HostedCompanies, HostedCompany, ListCompanies
 from coopnode.storage import Transaction
 
@@ -20,16 +20,16 @@ def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompani
                 company.customer_id.hex(),
                 company.name,
                 [user.email for user in users.list_active_users(tx, company.account_id, CompanyRole.ADMINISTRATOR)],
-                tx.companies.get_last_purchase_number(company.account_id),
+                tx.table(CompanyTable).get_last_purchase_number(company.account_id),
             )
-            for company in tx.companies.list_all()
+            for company in tx.table(CompanyTable).list_all()
         ]
     )
 
 
 def close_company(tx: Transaction, context: NodeContext, request: CloseCompany) -> tuple[HostedCompanies, PostCommit]:
     """Delete a company's account as its administrator could. Raises NotFoundError."""
-    for company in tx.companies.list_all():
+    for company in tx.table(CompanyTable).list_all():
         if company.customer_id.hex() == request.company:
             post_commit = transfer.delete_company(tx, context, company)
             return list_companies(tx, context, ListCompanies()), post_commit

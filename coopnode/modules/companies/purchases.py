@@ -23,7 +23,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import registration, spend, users
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
@@ -97,13 +97,13 @@ def submit_purchase(
         NodeError: The user may not order for a company (403), or the request is invalid. The caller must roll back.
     """
     access, cart_id = users.require_access(tx, user_id, CompanyRole.REQUESTER), checkout.hash_access_token(access_token)
-    account_id, existing = access.company.account_id, tx.companies.get_purchase(cart_id)
+    account_id, existing = access.company.account_id, tx.table(CompanyTable).get_purchase(cart_id)
     if existing is not None and existing.account_id == account_id:
         return existing, PostCommit()
     if existing is not None or tx.orders.list_by_cart(cart_id):
         raise InvalidInputError("The form was invalid and nothing was ordered. Open your cart and try again.")
     check_request(tx, context, access, request, needs_cost_center=not is_approved)
-    number = tx.companies.get_last_purchase_number(account_id) + 1
+    number = tx.table(CompanyTable).get_last_purchase_number(account_id) + 1
     purchase = PurchaseRow(
         cart_id,
         account_id,
@@ -141,7 +141,7 @@ def list_approval_reasons(
     *changed*, the totals replace those of that purchase, in the month in which it counts.
     """
     company, user = access.company, access.user
-    budget_minor = tx.companies.list_cost_centers(company.account_id).get(cost_center)
+    budget_minor = tx.table(CompanyTable).list_cost_centers(company.account_id).get(cost_center)
     own_minor = center_minor = 0
     if user.monthly_limit_minor is not None or budget_minor is not None:
         month = spend.get_month(context.env.now_ms() if changed is None else changed.decided_at_ms)
@@ -169,7 +169,7 @@ def list_approval_reasons(
 
 def explain_pending(tx: Transaction, context: NodeContext, purchase: PurchaseRow) -> list[Message]:
     """Return the limits that a pending purchase exceeds now, for its approvers."""
-    company = tx.companies.get(purchase.account_id)
+    company = tx.table(CompanyTable).get(purchase.account_id)
     for user in users.list_active_users(tx, purchase.account_id):
         if company is not None and user.email == purchase.requester and purchase.status is PurchaseStatus.PENDING:
             totals = load_request(purchase).totals
@@ -206,7 +206,7 @@ def decide_purchase(
         _notify_requester(tx, context, purchase)
     if status is PurchaseStatus.ORDERED:
         return _send_orders(tx, context, access.company, purchase)
-    tx.companies.save_purchase(purchase)
+    tx.table(CompanyTable).save_purchase(purchase)
     return purchase, PostCommit()
 
 
@@ -245,7 +245,7 @@ def can_view(access: CompanyAccess, purchase: PurchaseRow) -> bool:
 
 def require_purchase(tx: Transaction, access: CompanyAccess, number: int) -> PurchaseRow:
     """Return a purchase that the user may see. Raises NotFoundError."""
-    purchase = tx.companies.find_purchase(access.company.account_id, number)
+    purchase = tx.table(CompanyTable).find_purchase(access.company.account_id, number)
     if purchase is None or not can_view(access, purchase):
         raise NotFoundError("Order not found.")
     return purchase
@@ -268,7 +268,10 @@ def check_request(
     tx: Transaction, context: NodeContext, access: CompanyAccess, request: PurchaseRequest, *, needs_cost_center: bool
 ) -> None:
     """Raise InvalidInputError for what would otherwise fail only after an approver has spent time on it."""
-    centers, order_number = tx.companies.list_cost_centers(access.company.account_id), request.purchase_order_number
+    centers, order_number = (
+        tx.table(CompanyTable).list_cost_centers(access.company.account_id),
+        request.purchase_order_number,
+    )
     if needs_cost_center and (centers or request.cost_center) and request.cost_center not in centers:
         raise InvalidInputError("Choose one of your company's cost centers.")
     if not order_number.isprintable() or len(order_number.encode()) > MAX_ORDER_NUMBER_BYTES:
@@ -307,7 +310,7 @@ def _send_orders(
     request, access_token = load_request(purchase), get_access_token(context, purchase)
     if not access_token:
         raise InvalidInputError("This request can no longer be ordered. Ask the requester to submit it again.")
-    tx.companies.save_purchase(purchase)
+    tx.table(CompanyTable).save_purchase(purchase)
     tx.buyer_accounts.add_checkout(company.account_id, purchase.cart_id, purchase.decided_at_ms)
     order_notifications.save_access_token(tx, context, purchase.cart_id, access_token)
     _is_new, post_commit = checkout.check_out(
@@ -330,12 +333,12 @@ def _request_approval(tx: Transaction, context: NodeContext, access: CompanyAcce
         raise InvalidInputError(
             "This order needs approval, but your company has no other approver. Ask an administrator to add one."
         )
-    pending = tx.companies.list_purchases(purchase.account_id, PurchaseStatus.PENDING)
+    pending = tx.table(CompanyTable).list_purchases(purchase.account_id, PurchaseStatus.PENDING)
     if sum(row.requester == access.user.email for row in pending) >= MAX_PENDING_PER_USER:
         raise InvalidInputError(
             "{limit} of your requests await approval. Withdraw one first.", limit=MAX_PENDING_PER_USER
         )
-    tx.companies.save_purchase(purchase)
+    tx.table(CompanyTable).save_purchase(purchase)
     total = " + ".join(format_money(minor, currency) for currency, minor in load_request(purchase).totals.items())
     subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
     text = Message("{email} asks you to approve an order of {total}:", email=purchase.requester, total=total or "?")
@@ -358,7 +361,7 @@ def _notify_requester(tx: Transaction, context: NodeContext, purchase: PurchaseR
 def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Iterator[tuple[PurchaseRow, int]]:
     """Yield the purchases that were ordered in a month ("2027-01", UTC), with their cost in the company's currency."""
     start_ms = int(datetime.fromisoformat(f"{month}-01").replace(tzinfo=UTC).timestamp()) * 1_000
-    for purchase in tx.companies.list_purchases(company.account_id, PurchaseStatus.ORDERED, start_ms):
+    for purchase in tx.table(CompanyTable).list_purchases(company.account_id, PurchaseStatus.ORDERED, start_ms):
         if spend.get_month(purchase.decided_at_ms) != month:
             continue
         rows = tx.orders.list_by_cart(purchase.cart_id)

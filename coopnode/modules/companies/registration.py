@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import get_locale
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys, users
-from coopnode.modules.companies.tables import CompanyRow, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRow, CompanyTable, CompanyUserRow
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.errors import ProtocolError
@@ -83,7 +83,7 @@ def save_details(tx: Transaction, company: CompanyRow, details: CompanyDetails) 
     except ProtocolError as error:
         raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     company = replace(company, **msgspec.structs.asdict(address), **contact, currency=details.currency)  # type: ignore[arg-type]
-    tx.companies.save(company)
+    tx.table(CompanyTable).save(company)
     return company
 
 
@@ -92,6 +92,6 @@ def save_cost_center(tx: Transaction, account_id: int, name: str, monthly_budget
     name = " ".join(name.split())
     if not 0 < len(name) <= MAX_COST_CENTER_CHARS or not name.isprintable():
         raise InvalidInputError("Enter a name of at most {limit} characters.", limit=MAX_COST_CENTER_CHARS)
-    if len({name, *tx.companies.list_cost_centers(account_id)}) > MAX_COST_CENTERS:
+    if len({name, *tx.table(CompanyTable).list_cost_centers(account_id)}) > MAX_COST_CENTERS:
         raise InvalidInputError("A company can have up to {limit} cost centers.", limit=MAX_COST_CENTERS)
-    tx.companies.save_cost_center(account_id, name, monthly_budget_minor)
+    tx.table(CompanyTable).save_cost_center(account_id, name, monthly_budget_minor)

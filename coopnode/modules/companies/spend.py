@@ -20,7 +20,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
-from coopnode.modules.companies.tables import PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.tables import CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_PRICE_MINOR
@@ -95,7 +95,7 @@ def list_orders(mailbox: MessageBox, catalog: CatalogReader, purchases: Sequence
     """Return the orders of some of one company's purchases, including those from earlier home nodes."""
     tx, past = mailbox.tx, dict[int, list[CompanyOrder]]()
     if any(not purchase.encrypted_token for purchase in purchases):
-        for summary in tx.companies.list_past_orders(purchases[0].account_id):
+        for summary in tx.table(CompanyTable).list_past_orders(purchases[0].account_id):
             order = msgspec.json.decode(summary, type=CompanyOrder)
             past.setdefault(order.purchase, []).append(order)
     orders: list[PurchasedOrder] = []
@@ -123,7 +123,7 @@ def list_period_orders(
     """Return the orders that left the company in a range of months ("2027-01"; empty for no bound), oldest first."""
     purchases = [
         purchase
-        for purchase in reversed(mailbox.tx.companies.list_purchases(account_id, PurchaseStatus.ORDERED))
+        for purchase in reversed(mailbox.tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.ORDERED))
         if first_month <= get_month(purchase.decided_at_ms) <= (last_month or "9999")
     ]
     return list_orders(mailbox, catalog, purchases)
@@ -146,7 +146,7 @@ def add_details(mailbox: MessageBox, order: CompanyOrder) -> CompanyOrder:
 def load_documents(mailbox: MessageBox, account_id: int, order: CompanyOrder) -> dict[str, bytes]:
     """Return an order's invoices and credit notes as they were issued, compressed with zlib, by filename."""
     if order.is_imported:
-        stored = mailbox.tx.companies.get_past_documents(account_id, order.thread_id)
+        stored = mailbox.tx.table(CompanyTable).get_past_documents(account_id, order.thread_id)
         return {} if stored is None else msgspec.msgpack.decode(stored, type=dict[str, bytes])
     state, documents = load_order(mailbox, order.thread_id), {}
     for kind, issued_documents in (

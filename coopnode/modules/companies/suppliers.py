@@ -13,7 +13,7 @@ from coopnode.modules.companies import registration, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow
 from coopnode.modules.trade_accounts import accounts, operations
 from coopnode.modules.trade_accounts.accounts import load_credentials
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
 from coopnode.storage import Transaction
@@ -37,7 +37,7 @@ def apply_to_sellers(
 
 def list_supplier_ids(tx: Transaction, company: CompanyRow) -> list[bytes]:
     """Return the sellers with whom a company has an account or an open application."""
-    rows = tx.trade_accounts.list_by_customer(company.customer_id)
+    rows = tx.table(TradeAccountTable).list_by_customer(company.customer_id)
     return [row.seller for row in rows if row.status != AccountStatus.DECLINED]
 
 
@@ -63,7 +63,7 @@ def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str)
 def _list_own_accounts(mailbox: MessageBox, company: CompanyRow) -> list[TradeAccountRow]:
     """Return the accounts with current members for which this node is the company's home."""
     roster = mailbox.context.require_membership().roster
-    rows = mailbox.tx.trade_accounts.list_by_customer(company.customer_id)
+    rows = mailbox.tx.table(TradeAccountTable).list_by_customer(company.customer_id)
     return [row for row in rows if row.home == mailbox.context.member_id and roster.is_member(row.seller)]
 
 
@@ -75,6 +75,6 @@ def close_accounts(mailbox: MessageBox, company: CompanyRow) -> None:
     tx = mailbox.tx
     for row in _list_own_accounts(mailbox, company) if mailbox.context.is_member else ():
         accounts.send_instruction(mailbox, row, TradeMessageType.CLOSE)
-    for row in tx.trade_accounts.list_by_customer(company.customer_id):
+    for row in tx.table(TradeAccountTable).list_by_customer(company.customer_id):
         if row.seller != mailbox.context.member_id:
             accounts.erase_account(tx, row)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass, replace
 from enum import IntFlag, StrEnum
 from typing import Any
+
+from coopnode.storage.module_table import ModuleTable
 
 _COMPANY_TABLES = ("companies", "company_users", "company_cost_centers", "company_purchases", "company_past_orders")
 _INTEGRATION_TABLES = (
@@ -110,11 +111,8 @@ class PurchaseRow:
     """The checkout's access token."""
 
 
-class CompanyTable:
+class CompanyTable(ModuleTable):
     """Access to `companies` and the `company_*` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def _replace(self, table: str, row: tuple[Any, ...]) -> None:
         self._db.execute(f"INSERT OR REPLACE INTO {table} VALUES ({', '.join('?' * len(row))})", row)

@@ -32,11 +32,19 @@ from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.purchases import PurchaseRequest
 from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.spend import Amount, CompanyOrder
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyUserRow, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.tables import (
+    CompanyRole,
+    CompanyRow,
+    CompanyTable,
+    CompanyUserRow,
+    PurchaseRow,
+    PurchaseStatus,
+)
 from coopnode.modules.companies.users import MAX_USERS
 from coopnode.modules.standing_orders import operations as standing_orders
 from coopnode.modules.standing_orders.models import StandingOrder
 from coopnode.modules.standing_orders.operations import MAX_PER_BUSINESS
+from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.modules.trade_accounts.accounts import announce_import, load_credentials
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto import keys
@@ -120,7 +128,7 @@ def export_company(
     """Return an administrator's company as an unencrypted archive, for `encrypt_archive`. Raises NodeError."""
     company = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company
     mailbox, account_id = MessageBox(tx, context), company.account_id
-    rows = tx.companies.list_purchases(account_id) if with_history else []
+    rows = tx.table(CompanyTable).list_purchases(account_id) if with_history else []
     archive = CompanyArchive(
         coop_id=context.require_membership().origin_id,
         seed=company_keys.load_company_seed(context, company),
@@ -129,15 +137,15 @@ def export_company(
         home_sequence=company.home_sequence,
         details=registration.get_details(company),
         sites=list(saved_details.list_addresses(tx, account_id).values()),
-        cost_centers=tx.companies.list_cost_centers(account_id),
+        cost_centers=tx.table(CompanyTable).list_cost_centers(account_id),
         users=[
             ArchivedUser(user.email, int(user.roles), user.order_limit_minor, user.monthly_limit_minor)
-            for user in tx.companies.list_users(account_id)
+            for user in tx.table(CompanyTable).list_users(account_id)
         ],
         lists={row.name: row.encoded for row in tx.buyer_accounts.list_lists(account_id)},
         suppliers=suppliers.list_supplier_ids(tx, company),
         purchases=msgspec.convert(rows, list[ArchivedPurchase], from_attributes=True),
-        standing_orders=[row.content for row in tx.standing_orders.list_by_account(account_id)],
+        standing_orders=[row.content for row in tx.table(StandingOrderTable).list_by_account(account_id)],
         orders=[
             (
                 spend.add_details(mailbox, order),
@@ -173,7 +181,7 @@ def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> tuple[No
     access, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
     sequence = max(access.company.home_sequence + 1, context.env.now_ms())
     company = replace(company_keys.set_transfer_key(context, access.company), home_sequence=sequence)
-    tx.companies.save(company)
+    tx.table(CompanyTable).save(company)
     suppliers.announce_home(mailbox, company, ())
     text = Message(
         "{email} has revoked all earlier exports. Export the account again to have a backup:", email=access.user.email
@@ -252,7 +260,7 @@ def import_company(
     """
     if archive.coop_id != context.require_membership().origin_id:
         raise InvalidInputError("This company account belongs to another co-op.")
-    mailbox, company = MessageBox(tx, context), tx.companies.find(keys.derive_public_key(archive.seed))
+    mailbox, company = MessageBox(tx, context), tx.table(CompanyTable).find(keys.derive_public_key(archive.seed))
     if company is None:
         company = _create_company(tx, context, user_id, archive)
     elif (access := users.find_access(tx, user_id)) is None or access.company != company:
@@ -266,12 +274,12 @@ def import_company(
         encrypted_seed=company_keys.encrypt_company_seed(context, archive.seed),
         home_sequence=max(company.home_sequence, archive.home_sequence + 1, context.env.now_ms()),
     )
-    tx.companies.save(company)
+    tx.table(CompanyTable).save(company)
     suppliers.announce_home(mailbox, company, archive.suppliers)
     if archive.home != context.member_id and context.require_membership().roster.is_member(archive.home):
         announce_import(mailbox, archive.home, load_credentials(context, company))
     _import_history(tx, context, company.account_id, archive)
-    if tx.companies.measure_imports() > MAX_IMPORTED_BYTES:
+    if tx.table(CompanyTable).measure_imports() > MAX_IMPORTED_BYTES:
         raise InvalidInputError(
             "This site has no room for more imported invoices. Export without them, or choose another site."
         )
@@ -293,15 +301,15 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
     emails = {user.email for user in users.list_active_users(tx, account_id)}
     quotes = [row for rfq_id in tx.offers.list_rfq_ids(account_id, _ALL) for row in tx.orders.list_by_cart(rfq_id)]
     unlinked = list(quotes)
-    for purchase in tx.companies.list_purchases(account_id):
+    for purchase in tx.table(CompanyTable).list_purchases(account_id):
         rows = tx.orders.list_by_cart(purchase.cart_id)
         unplaced = [row for row in rows if row.status in purchases.UNPLACED_STATUSES]
         quotes += unplaced
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
     suppliers.close_accounts(mailbox, company)
-    for user in tx.companies.list_users(account_id):
+    for user in tx.table(CompanyTable).list_users(account_id):
         release_user(tx, user)
-    tx.companies.delete(account_id)
+    tx.table(CompanyTable).delete(account_id)
     tx.buyer_users.delete_account(account_id)
     if mailbox.can_send:
         checkout.erase_checkout(mailbox, quotes)
@@ -326,7 +334,7 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
 
     After a move both nodes go on numbering, so a purchase is recognized by its content and may get another number.
     """
-    rows = tx.companies.list_purchases(account_id)
+    rows = tx.table(CompanyTable).list_purchases(account_id)
     known: defaultdict[tuple[object, ...], list[PurchaseRow]] = defaultdict(list)
     for row in rows:
         known[_identify(row)].append(row)
@@ -346,12 +354,12 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
         row = PurchaseRow(cart_id, account_id, **fields, encrypted_token=b"")
         if row.status is PurchaseStatus.PENDING:  # it could otherwise be approved on both nodes
             row = replace(row, status=PurchaseStatus.WITHDRAWN, decided_at_ms=context.env.now_ms())
-        tx.companies.save_purchase(row)
+        tx.table(CompanyTable).save_purchase(row)
     for order, documents in archive.orders:
         if order.purchase in numbers:
             imported = msgspec.structs.replace(order, purchase=numbers[order.purchase], is_imported=True)
             stored = spend.load_documents(MessageBox(tx, context), account_id, imported)  # an export may omit them
-            tx.companies.save_past_order(
+            tx.table(CompanyTable).save_past_order(
                 account_id, order.thread_id, msgspec.json.encode(imported), msgspec.msgpack.encode(stored | documents)
             )
 

@@ -12,7 +12,7 @@ from coopnode.core.context import NodeContext
 from coopnode.modules.companies.company_users import end_roles, require_other_administrator
 from coopnode.modules.companies.company_users import remove_user as remove_user  # re-exported
 from coopnode.modules.companies.notifications import queue_email as queue_email  # re-exported
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
@@ -43,8 +43,8 @@ class CompanyAccess:
 
 def find_access(tx: Transaction, user_id: int) -> CompanyAccess | None:
     """Return a buyer's company and their place in it, or None."""
-    user = tx.companies.get_user(user_id)
-    company = None if user is None else tx.companies.get(user.account_id)
+    user = tx.table(CompanyTable).get_user(user_id)
+    company = None if user is None else tx.table(CompanyTable).get(user.account_id)
     return None if user is None or company is None else CompanyAccess(company, user)
 
 
@@ -73,14 +73,18 @@ def require_access(tx: Transaction, user_id: int, roles: CompanyRole = ALL_ROLES
 def require_free_user(tx: Transaction, user_id: int) -> BuyerUserRow:
     """Return a buyer who belongs to no company. Raises InvalidInputError."""
     user = tx.buyer_users.get(user_id)
-    if user is None or tx.companies.get_user(user_id) is not None:
+    if user is None or tx.table(CompanyTable).get_user(user_id) is not None:
         raise InvalidInputError("You already belong to a company. Leave it first, or use another email address.")
     return user
 
 
 def list_active_users(tx: Transaction, account_id: int, roles: CompanyRole = ALL_ROLES) -> list[CompanyUserRow]:
     """Return the users who have joined a company and have any of *roles*."""
-    return [user for user in tx.companies.list_users(account_id) if user.user_id is not None and user.roles & roles]
+    return [
+        user
+        for user in tx.table(CompanyTable).list_users(account_id)
+        if user.user_id is not None and user.roles & roles
+    ]
 
 
 def save_user(
@@ -93,7 +97,7 @@ def save_user(
     account_id, email = access.company.account_id, parse_email(entered.email, is_required=True).lower()
     if not entered.roles:
         raise InvalidInputError("Choose at least one role.")
-    known = {user.email: user for user in tx.companies.list_users(account_id)}
+    known = {user.email: user for user in tx.table(CompanyTable).list_users(account_id)}
     if len({email, *known}) > MAX_USERS:
         raise InvalidInputError("A company can have up to {limit} users.", limit=MAX_USERS)
     if CompanyRole.ADMINISTRATOR not in entered.roles:
@@ -105,7 +109,7 @@ def save_user(
         order_limit_minor=entered.order_limit_minor,
         monthly_limit_minor=entered.monthly_limit_minor,
     )
-    tx.companies.save_user(user)
+    tx.table(CompanyTable).save_user(user)
     if email in known:
         end_roles(tx, context, user, known[email].roles & ~user.roles)
     elif context.config.smtp_server:
@@ -133,7 +137,7 @@ def _send_invitation(
 def accept_invitation(tx: Transaction, user_id: int, account_id: int) -> None:
     """Have a buyer join a company that has invited their address. Raises NotFoundError or InvalidInputError."""
     user = require_free_user(tx, user_id)
-    for invitation in tx.companies.list_invitations(user.email):
+    for invitation in tx.table(CompanyTable).list_invitations(user.email):
         if invitation.account_id == account_id:
             return join_company(tx, user, replace(invitation, language=i18n.get_locale()))
     raise NotFoundError("This invitation has been withdrawn.")
@@ -141,5 +145,5 @@ def accept_invitation(tx: Transaction, user_id: int, account_id: int) -> None:
 
 def join_company(tx: Transaction, user: BuyerUserRow, place: CompanyUserRow) -> None:
     """Move a buyer from their personal account, which is kept, to a company's."""
-    tx.companies.save_user(replace(place, user_id=user.user_id, personal_account_id=user.account_id))
+    tx.table(CompanyTable).save_user(replace(place, user_id=user.user_id, personal_account_id=user.account_id))
     tx.buyer_users.set_account(user.user_id, place.account_id)

@@ -3,3 +3,19 @@
 A feed's source is a file, a directory, a URL or the API of a web shop, which is read through a connector. A run is one
 sync of a feed. Only changes are published, and destructive changes need the seller's confirmation.
 """
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Feeds"),
+    description=Message("Keep your products in sync with a file, a URL or your web shop."),
+    is_opt_in=True,
+    requires=["formats"],
+    operations={"operations": ["feed"]},
+    commands={"feed": Command("cli:feed", "Selling", "Sync your products from a file, URL or web shop.")},
+    jobs={"writeback.jobs": ["stock_writeback"]},
+    admin_routes={"admin": ["/admin/feeds"]},
+    menu=[MenuEntry("products", Message("Feeds"), "/admin/feeds", "products:write")],
+)

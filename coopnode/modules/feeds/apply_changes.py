@@ -29,6 +29,7 @@ from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, M
 from coopnode.modules.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus
 from coopnode.modules.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.modules.feeds.shop_product_validator import get_product_id
+from coopnode.modules.feeds.tables import FeedTable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -80,7 +81,7 @@ def plan_feed_run(
     ]
     diff, impact = _compare_draft(tx, context, removed_listings, removed_locations)
     paused = _find_paused(tx, context, feed, source, removed_skus)
-    previous_count = tx.feeds.count_owned_records(feed.name, LISTING)
+    previous_count = tx.table(FeedTable).count_owned_records(feed.name, LISTING)
     # An incremental sync sees only changed prices and quantities, so it can overestimate the impact but never
     # underestimate it. If it is held, a full sync decides.
     current_count = previous_count - len(removed_listings) if is_incremental else report.imported
@@ -122,13 +123,15 @@ def apply_feed_plan(
     tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
 ) -> PostCommit:
     """Publish the records that a feed imported. The removed ones are deleted or marked sold out, as configured."""
-    if tx.feeds.get(feed.name) is None:
+    if tx.table(FeedTable).get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
     confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
     tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
-    tx.feeds.release_records(feed.name, plan.removed)
-    tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
-    tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
+    tx.table(FeedTable).release_records(feed.name, plan.removed)
+    tx.table(FeedTable).claim_draft(
+        feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental
+    )
+    tx.table(FeedTable).set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
     if plan.removed and source.shop_sync is None and _lacks_titles(tx):
         feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
     tx.pending_edits.add_to_draft(list(_removal_records(context, feed, plan.removed)))
@@ -155,21 +158,23 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     shop = source.shop_sync
     if shop is None:
         is_kept = source.report.invalid or (feed.missing_policy is MissingProductPolicy.REMOVE and _is_price_list(tx))
-        return [] if is_kept else tx.feeds.list_missing_from_draft(feed.name)
+        return [] if is_kept else tx.table(FeedTable).list_missing_from_draft(feed.name)
     if not shop.is_complete:
         return []
     # A product that cannot be parsed still exists.
     protected_skus = (
-        tx.feeds.get_keys_for_products(feed.name, {get_product_id(remote_id) for remote_id in shop.errors})
+        tx.table(FeedTable).get_keys_for_products(feed.name, {get_product_id(remote_id) for remote_id in shop.errors})
         if shop.errors
         else set()
     )
     removed = [
-        owned for owned in tx.feeds.list_missing_from_draft(feed.name) if _sku_from_key(owned[1]) not in protected_skus
+        owned
+        for owned in tx.table(FeedTable).list_missing_from_draft(feed.name)
+        if _sku_from_key(owned[1]) not in protected_skus
     ]
     if not shop.is_incremental:
         return removed
-    synced_skus = tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
+    synced_skus = tx.table(FeedTable).get_keys_for_products(feed.name, shop.product_ids)
     return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
 
 
@@ -197,10 +202,10 @@ def _find_paused(
         return []
     # An unreadable row of a file has no reliable SKU, so it may be any of the missing products.
     missing = {
-        key for collection, key in tx.feeds.list_missing_from_draft(feed.name) if collection == LISTING
+        key for collection, key in tx.table(FeedTable).list_missing_from_draft(feed.name) if collection == LISTING
     } - removed
     if missing and shop is not None:
-        missing &= tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
+        missing &= tx.table(FeedTable).get_keys_for_products(feed.name, shop.product_ids)
     return sorted(load_own_records(tx, stream, LISTING, list(missing)))
 
 
@@ -211,7 +216,7 @@ def _has_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult)
     """
     assert source.shop_sync is not None
     for sku, remote_id in source.shop_sync.remote_ids.items():
-        origin = tx.feeds.get_origin(sku)
+        origin = tx.table(FeedTable).get_origin(sku)
         if origin is None or origin[0] != feed.name or origin[1] == remote_id:
             continue
         if get_product_id(origin[1]) not in source.shop_sync.product_ids:

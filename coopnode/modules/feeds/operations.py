@@ -27,8 +27,8 @@ from coopnode.modules.feeds.rpc_schemas import (
     RemoveFeed,
 )
 from coopnode.modules.feeds.run_log import FeedRunResult, parse_log_entry
-from coopnode.modules.feeds.tables import FeedRow
-from coopnode.modules.feeds.writeback.tables import FeedSaleRow
+from coopnode.modules.feeds.tables import FeedRow, FeedTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleTable
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
 
@@ -54,12 +54,12 @@ def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[F
     )
     if url_query and config.kind is not models.FeedKind.URL:
         raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
-    existing = tx.feeds.get(name)
+    existing = tx.table(FeedTable).get(name)
     if existing is not None and not request.replace:
         raise InvalidInputError(
             "Feed '{name}' already exists. Choose another name, or update it with --replace.", name=name
         )
-    if existing is None and len(tx.feeds.list_all()) >= MAX_FEEDS:
+    if existing is None and len(tx.table(FeedTable).list_all()) >= MAX_FEEDS:
         raise InvalidInputError("A node can have at most {limit} feeds.", limit=MAX_FEEDS)
     ciphertext = credentials.encrypt_secrets(context, config, FeedSecrets(request.secret, url_query))
     if (
@@ -69,21 +69,21 @@ def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[F
     ):
         ciphertext = existing.secret  # keep the stored credentials if none were entered
     row = FeedRow(name, config.to_json(), ciphertext)
-    tx.feeds.save(row)
+    tx.table(FeedTable).save(row)
     return _build_feed_view(tx, row), PostCommit()
 
 
 def list_feeds(tx: Transaction, context: NodeContext, request: ListFeeds) -> FeedList:
     """List the feeds and their status."""
-    return FeedList([_build_feed_view(tx, row) for row in tx.feeds.list_all()])
+    return FeedList([_build_feed_view(tx, row) for row in tx.table(FeedTable).list_all()])
 
 
 def get_feed_log(tx: Transaction, context: NodeContext, request: GetFeedLog) -> FeedLog:
     """Return a feed with its recent runs and the sales reported back to its source, newest first."""
     return FeedLog(
         **asdict(_build_feed_view(tx, require_feed(tx, request.name))),
-        runs=[parse_log_entry(entry) for entry in tx.feeds.list_runs(request.name, request.limit)],
-        sales=[build_sale_view(sale) for sale in tx.feed_sales.list_recent(request.name, request.limit)],
+        runs=[parse_log_entry(entry) for entry in tx.table(FeedTable).list_runs(request.name, request.limit)],
+        sales=[build_sale_view(sale) for sale in tx.table(FeedSaleTable).list_recent(request.name, request.limit)],
     )
 
 
@@ -101,14 +101,14 @@ def get_feed_webhook(tx: Transaction, context: NodeContext, request: GetFeedWebh
 def pause_feed(tx: Transaction, context: NodeContext, request: PauseFeed) -> tuple[FeedView, PostCommit]:
     """Pause or resume a feed."""
     row = replace(require_feed(tx, request.name), paused=request.paused, next_run_ms=0)
-    tx.feeds.save(row)
+    tx.table(FeedTable).save(row)
     return _build_feed_view(tx, row), PostCommit()
 
 
 def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> tuple[FeedView, PostCommit]:
     """Remove a feed. Its listings remain as if they had been added manually."""
     feed = _build_feed_view(tx, require_feed(tx, request.name))
-    tx.feeds.delete(request.name)
+    tx.table(FeedTable).delete(request.name)
     tx.meta.set(models.CONFIRMED_DOUBTS_PREFIX + request.name, None)
     return feed, PostCommit()
 
@@ -128,12 +128,12 @@ def build_sale_view(sale: FeedSaleRow) -> FeedSaleView:
 
 def get_last_run(tx: Transaction, name: str) -> FeedRunResult | None:
     """Return a feed's latest log entry, or None if it has not run yet."""
-    return next(map(parse_log_entry, tx.feeds.list_runs(name, 1)), None)
+    return next(map(parse_log_entry, tx.table(FeedTable).list_runs(name, 1)), None)
 
 
 def require_feed(tx: Transaction, name: str) -> FeedRow:
     """Return a feed by name. Raises NotFoundError."""
-    row = tx.feeds.get(name)
+    row = tx.table(FeedTable).get(name)
     if row is None:
         raise NotFoundError("Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.", name=name)
     return row
@@ -154,7 +154,7 @@ def _build_feed_view(tx: Transaction, row: FeedRow) -> FeedView:
         error_message=row.last_error,
         failures=row.failures,
         next_run_ms=row.next_run_ms,
-        listing_count=tx.feeds.count_owned_records(row.name, LISTING),
+        listing_count=tx.table(FeedTable).count_owned_records(row.name, LISTING),
         last_run=last_run,
     )
 

@@ -42,8 +42,9 @@ from coopnode.modules.feeds.operations import build_sale_view, get_last_run, req
 from coopnode.modules.feeds.rpc_schemas import FeedSaleView, ReportFeedSale
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
 from coopnode.modules.feeds.safety_checks import FeedImpact
-from coopnode.modules.feeds.tables import FeedRow
+from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.writeback.jobs import SalesWriteback, deduct_pending_sales
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import StorageError, Transaction
 
@@ -108,7 +109,7 @@ class FeedScheduler:
     async def poll(self) -> float:
         """Start the feeds that are due. Return the seconds until the next poll."""
         wait_s = MAX_POLL_INTERVAL_S
-        for row in await self._host.read(lambda tx: tx.feeds.list_all()):
+        for row in await self._host.read(lambda tx: tx.table(FeedTable).list_all()):
             if row.name not in self._runs:  # otherwise its completion wakes the scheduler
                 with contain_errors():
                     wait_s = min(wait_s, await self._poll_feed(row))
@@ -168,15 +169,15 @@ class FeedScheduler:
         """Queue a stock change for the system that a listing came from: -2 for two sold, 2 for two returned.
 
         Returns False if no feed owns the listing. Delivery is retried in the background; `reference` is the idempotency
-        key. A caller with an open transaction should instead use `tx.feed_sales.add`.
+        key. A caller with an open transaction should instead use `tx.table(FeedSaleTable).add`.
         """
         now_ms = self._host.context.env.now_ms()
-        return await self._host.write(lambda tx: tx.feed_sales.add(reference, sku, location, change, now_ms))
+        return await self._host.write(lambda tx: tx.table(FeedSaleTable).add(reference, sku, location, change, now_ms))
 
     async def report_sale(self, request: ReportFeedSale) -> FeedSaleView:
         """Queue a sale for a feed's source system and wait briefly for the first attempt. Raises NotFoundError."""
         name, sku = request.name, request.sku
-        origin = await self._host.read(lambda tx: tx.feeds.get_origin(sku))
+        origin = await self._host.read(lambda tx: tx.table(FeedTable).get_origin(sku))
         if origin is None or origin[0] != name:
             raise NotFoundError("Feed '{name}' has not imported a listing with SKU '{sku}'.", name=name, sku=sku)
         reference = request.reference or self._host.context.env.random_bytes(16).hex()
@@ -282,7 +283,9 @@ class FeedScheduler:
                     lambda tx: reimport_protection.find_unchanged_records(tx, context, export_format)
                 )
                 await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
-            foreign_count = await self._host.write(lambda tx: tx.feeds.remove_foreign_from_draft(config.name))
+            foreign_count = await self._host.write(
+                lambda tx: tx.table(FeedTable).remove_foreign_from_draft(config.name)
+            )
             await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.started_at_ms))
             plan = await self._host.read(
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)
@@ -334,7 +337,7 @@ def _describe_failure(name: str, error: Exception) -> Message:
 
 def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
     """Log a feed's sync and schedule the next one."""
-    current = tx.feeds.get(row.name)
+    current = tx.table(FeedTable).get(row.name)
     if current is None:
         return  # removed during the run
     config = models.parse_feed_config(row.settings)
@@ -351,7 +354,7 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
         and previous is not None
         and (previous.status, previous.error_message) == (run.status, run.error_message)
     )
-    tx.feeds.save(
+    tx.table(FeedTable).save(
         replace(
             current,
             source_version=row.source_version,
@@ -361,4 +364,4 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
             last_error=run.error_message,
         )
     )
-    tx.feeds.add_run(row.name, run.started_at_ms, run.to_log_entry(), replaces_last=is_repeat)
+    tx.table(FeedTable).add_run(row.name, run.started_at_ms, run.to_log_entry(), replaces_last=is_repeat)

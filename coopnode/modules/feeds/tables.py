@@ -6,13 +6,12 @@ never overwrite each other and deletions at the source can be detected.
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 
-import msgspec
-
 from coopnode.common.i18n import Message
+from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.tables.jobs import decode_error, encode_error
 
 MAX_RUNS_PER_FEED = 200
 """Number of run reports retained per feed."""
@@ -38,11 +37,8 @@ class FeedRow:
     """Changes from the last run that need the operator's confirmation, as JSON."""
 
 
-class FeedTable:
+class FeedTable(ModuleTable):
     """Access to the `feeds`, `feed_records` and `feed_runs` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     # Feeds
 
@@ -181,16 +177,6 @@ class FeedTable:
         """Return an import feed's latest run reports as JSON, newest first."""
         rows = self._db.execute("SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
         return [row[0] for row in rows]
-
-
-def encode_error(message: Message | None) -> str | None:
-    """Encode an error message as JSON for a `last_error` column. None stays None."""
-    return None if message is None else msgspec.json.encode(message).decode()
-
-
-def decode_error(text: str | None) -> Message | None:
-    """Decode the error message stored as JSON in a `last_error` column, or return None."""
-    return None if text is None else msgspec.json.decode(text, type=Message)
 
 
 def _parse_row(row: tuple[str, str, bytes | None, int, int, int, str, str | None, str | None]) -> FeedRow:

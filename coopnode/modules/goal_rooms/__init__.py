@@ -9,3 +9,28 @@ guests.
 entries by direct message, and `rfq_responses` turns a request for quotation (RFQ) into a room. See
 protocol/spec/goal-rooms.md.
 """
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Goals"),
+    description=Message("Plan a project together with buyers, sellers and experts."),
+    operations={
+        "guests": ["guest", "room"],
+        "operations": ["room"],
+        "calendar": ["room"],
+        "files": ["room"],
+        "testimonial_operations": ["room", "testimonial"],
+    },
+    commands={
+        "room": Command("cli.rooms:room", "Buying", "Plan a project with sellers and experts in a goal room."),
+        "testimonial": Command(
+            "cli.testimonial:testimonial_group", "Buying", "Publish or hide testimonials from your buyers."
+        ),
+    },
+    messages={"handlers": ["room"]},
+    admin_routes={"admin": ["/admin/calendar", "/admin/rooms"]},
+    menu=[MenuEntry("purchasing", Message("Goals"), "/admin/rooms", "purchasing:read")],
+)

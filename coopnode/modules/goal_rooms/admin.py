@@ -33,6 +33,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     RemoveRoom,
     ResetGuestLink,
 )
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -74,7 +75,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None
-        row = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(guest.room)) if row.seat == guest.seat)
+        row = next(
+            row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(guest.room)) if row.seat == guest.seat
+        )
         token = guest_links.decrypt_guest_token(node.context, row)
         return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 

@@ -27,6 +27,7 @@ from coopnode.modules.goal_rooms.guest_links import TOKEN_BYTES
 from coopnode.modules.goal_rooms.parsing import get_item_label
 from coopnode.modules.goal_rooms.rpc_schemas import CalendarUrl, GetCalendarUrl
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, TASK
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
@@ -86,7 +87,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
     unvoted = {poll.id for poll in governance.list_awaiting_ballot()}
     events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
-    for summary in tx.goal_rooms.list_summaries():
+    for summary in tx.table(GoalRoomTable).list_summaries():
         if summary.status != "left":
             events += _iter_events(
                 service.require_room(tx, context, summary.room_id).room,

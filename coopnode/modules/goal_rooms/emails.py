@@ -12,7 +12,9 @@ from coopnode.modules.goal_rooms import guest_links
 from coopnode.modules.goal_rooms import notifications as room_notifications
 from coopnode.modules.goal_rooms.notifications import RoomNotificationKind
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.modules.rfqs import responses as rfq_responses
+from coopnode.modules.rfqs.tables import RfqResponseTable
 from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
@@ -47,14 +49,19 @@ def build_notification(
     )
     if seat != MEMBER_SEAT:
         guest = next(
-            (candidate for candidate in tx.goal_rooms.list_guests(notice.thread_id) if candidate.seat == seat), None
+            (
+                candidate
+                for candidate in tx.table(GoalRoomTable).list_guests(notice.thread_id)
+                if candidate.seat == seat
+            ),
+            None,
         )
         access_token = "" if guest is None else guest_links.decrypt_guest_token(context, guest)
         if guest is None or not access_token:
             return None
         recipient, page_url = guest.email, f"{url}/room/{access_token}"
         link_label = _("Open the room here (do not share this link):")
-    elif not tx.goal_rooms.has_room(notice.thread_id):
+    elif not tx.table(GoalRoomTable).has_room(notice.thread_id):
         return None
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
     summary = "" if notice.event_kind == CONSENT_REQUEST_EVENT else describe_update(notice.event_kind)
@@ -80,7 +87,7 @@ def _build_rfq_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the notification for an RFQ response. Returns None if the response was deleted."""
-    membership, response = context.require_membership(), tx.rfq_responses.get(notice.thread_id)
+    membership, response = context.require_membership(), tx.table(RfqResponseTable).get(notice.thread_id)
     if response is None:
         return None
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from coopnode.modules.goal_rooms import guest_links, notifications, service, testimonial_operations
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND
@@ -35,13 +36,15 @@ def erase_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
 def erase_expired_guests(mailbox: MessageBox) -> None:
     """Erase the guests whose room ended or fell idle longer ago than the retention period, unless a reminder is set."""
     if mailbox.can_send:
-        for guest in mailbox.tx.goal_rooms.list_expired_guests(*guest_retention.get_cutoffs_ms(mailbox.context)):
+        for guest in mailbox.tx.table(GoalRoomTable).list_expired_guests(
+            *guest_retention.get_cutoffs_ms(mailbox.context)
+        ):
             erase_guest(mailbox, guest.room_id, guest.seat)
 
 
 def apply_erasure_request(mailbox: MessageBox, room_id: bytes) -> None:
     """Delete this node's copy of a room if its buyer is a guest whose host has asked for that."""
-    requesters = mailbox.tx.goal_rooms.list_erasure_requesters(room_id)
+    requesters = mailbox.tx.table(GoalRoomTable).list_erasure_requesters(room_id)
     loaded = service.load_room(mailbox.tx, room_id)[0] if requesters else None
     if loaded is None:
         return  # The request waits for the first entry, which names the buyer.
@@ -51,7 +54,10 @@ def apply_erasure_request(mailbox: MessageBox, room_id: bytes) -> None:
 
 def _erase_everywhere(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     room_id, own_id = loaded.room_id, mailbox.context.member_id
-    holders = {*mailbox.tx.goal_rooms.list_holders(room_id), *map(get_party_member_id, loaded.room.participants)}
+    holders = {
+        *mailbox.tx.table(GoalRoomTable).list_holders(room_id),
+        *map(get_party_member_id, loaded.room.participants),
+    }
     _delete_copy(mailbox, loaded)
     for member_id in sorted(holders - {own_id}):
         # The request needs a thread of its own, because the room's other threads have just been deleted.
@@ -63,16 +69,16 @@ def _erase_everywhere(mailbox: MessageBox, loaded: LoadedRoom) -> None:
 def _delete_copy(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     tx, room_id = mailbox.tx, loaded.room_id
     testimonial_operations.archive_testimonials(tx, mailbox.context, loaded)
-    for guest in tx.goal_rooms.list_guests(room_id):
+    for guest in tx.table(GoalRoomTable).list_guests(room_id):
         _delete_guest(mailbox, room_id, guest.seat)
     tx.notifications.delete_for_order(room_id, notifications.NOTIFICATION_SCOPE)
-    for thread_id in tx.goal_rooms.list_threads(room_id):
+    for thread_id in tx.table(GoalRoomTable).list_threads(room_id):
         tx.messages.delete_thread(thread_id)
-    tx.goal_rooms.erase_room(room_id)
+    tx.table(GoalRoomTable).erase_room(room_id)
 
 
 def _delete_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
-    mailbox.tx.goal_rooms.delete_guest(room_id, seat)
+    mailbox.tx.table(GoalRoomTable).delete_guest(room_id, seat)
     mailbox.tx.notifications.delete_for_order(room_id, notifications.get_notification_scope(seat))
     mailbox.tx.email_subscriptions.delete(guest_links.get_subscription_id(room_id, seat))
 
@@ -80,6 +86,6 @@ def _delete_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
 def _can_leave(mailbox: MessageBox, loaded: LoadedRoom, party: bytes) -> bool:
     return (
         loaded.can_edit(party)
-        and not mailbox.tx.goal_rooms.is_removed(loaded.room_id)
+        and not mailbox.tx.table(GoalRoomTable).is_removed(loaded.room_id)
         and not loaded.is_over_quota(mailbox.context.member_id)
     )

@@ -17,6 +17,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.actions import RoomActor
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, RoomFile, RoomReference
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto import encryption
 from coopnode.protocol.errors import ProtocolError
@@ -71,7 +72,7 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
         raise InvalidInputError("This room has no space for more files. Delete some first.")
     part_ids = [hashlib.sha256(part).digest() for part in parts]
     for part_id, part in zip(part_ids, parts, strict=True):
-        tx.goal_rooms.add_file_part(loaded.room_id, part_id, part)
+        tx.table(GoalRoomTable).add_file_part(loaded.room_id, part_id, part)
     actor = RoomActor(mailbox, loaded.room, make_party_id(context.member_id, request.seat))
     change = actor.add_item(FILE, {"name": name, "size": len(request.content), "secret": secret, "parts": part_ids})
     service.append_entry(mailbox, loaded, change, seat=request.seat)
@@ -82,7 +83,7 @@ def get_file(tx: Transaction, context: NodeContext, request: GetRoomFile) -> Roo
     """Return a decrypted file. It is checked again, because another member's node may have attached it."""
     loaded = service.resolve_room(tx, context, request.room, request.seat)
     item = parsing.resolve_item(loaded.room, request.file, FILE)
-    parts = [tx.goal_rooms.get_file_part(loaded.room_id, part_id) for part_id in item.get("parts")]
+    parts = [tx.table(GoalRoomTable).get_file_part(loaded.room_id, part_id) for part_id in item.get("parts")]
     if None in parts:
         raise NodeError("This file has not arrived yet. Try again in a few minutes.")
     try:
@@ -100,7 +101,9 @@ def list_part_ids(room: GoalRoom) -> list[bytes]:
 def list_missing_parts(tx: Transaction, loaded: service.LoadedRoom | None) -> set[bytes]:
     """Return the hashes of the file parts that this node still has to fetch."""
     return (
-        set() if loaded is None else set(list_part_ids(loaded.room)) - tx.goal_rooms.get_file_part_ids(loaded.room_id)
+        set()
+        if loaded is None
+        else set(list_part_ids(loaded.room)) - tx.table(GoalRoomTable).get_file_part_ids(loaded.room_id)
     )
 
 

@@ -31,6 +31,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 )
 from coopnode.modules.goal_rooms.schemas import FormFields
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
@@ -113,7 +114,7 @@ def perform_form_action(
     if action == "publish_testimonial" and seat == MEMBER_SEAT:
         return testimonial_operations.publish_testimonial(tx, context, PublishTestimonial(key))
     if action == "set_email" and seat != MEMBER_SEAT:
-        row = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(room)) if row.seat == seat)
+        row = next(row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(room)) if row.seat == seat)
         guests.set_guest_email(tx, context, row, form.get("email", ""))
         return None, PostCommit()
     return operations.perform_room_action(tx, context, PerformRoomAction(room, action, parse_action_fields(form), seat))

@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
-from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -45,13 +45,13 @@ def issue_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, sea
     ciphertext = keystore.encrypt_secret(
         context.keys, token.encode(), _get_encryption_context(room_id, seat), context.env.random_bytes
     )
-    tx.goal_rooms.save_guest(RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email))
+    tx.table(GoalRoomTable).save_guest(RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email))
     return token
 
 
 def require_guest_by_token(tx: Transaction, token: str) -> RoomGuestRow:
     """Return the guest who owns a token. Raises NotFoundError."""
-    guest = tx.goal_rooms.get_guest(_hash_token(token))
+    guest = tx.table(GoalRoomTable).get_guest(_hash_token(token))
     if guest is None:
         raise NotFoundError("This room link is invalid or has expired. Ask the operator of this shop for a new one.")
     return guest
@@ -76,7 +76,9 @@ def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, v
         or (viewer[-1] != MEMBER_SEAT and viewer != room.participants[party].side)
     ):
         return ""
-    guest = next((candidate for candidate in tx.goal_rooms.list_guests(room.room_id) if candidate.seat == seat), None)
+    guest = next(
+        (candidate for candidate in tx.table(GoalRoomTable).list_guests(room.room_id) if candidate.seat == seat), None
+    )
     return "" if guest is None else decrypt_guest_token(context, guest)
 
 
@@ -88,7 +90,7 @@ def get_subscription_id(room_id: bytes, seat: int) -> bytes:
 def get_subscriber_token(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str:
     """Return the token of the guest with this email subscription, or "" if it is not a room guest's."""
     room_id, seat = subscription_id[:-1], subscription_id[-1]
-    guest = next((guest for guest in tx.goal_rooms.list_guests(room_id) if guest.seat == seat), None)
+    guest = next((guest for guest in tx.table(GoalRoomTable).list_guests(room_id) if guest.seat == seat), None)
     return "" if guest is None else decrypt_guest_token(context, guest)
 
 

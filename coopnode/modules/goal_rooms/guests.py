@@ -17,6 +17,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.moderation import reports
 from coopnode.modules.companies.company_users import leave_companies
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.goal_rooms import erasure, guest_links, notifications, service
 from coopnode.modules.goal_rooms.rpc_schemas import (
     EraseRoomGuest,
@@ -26,7 +27,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     ListRoomGuests,
     ResetGuestLink,
 )
-from coopnode.modules.goal_rooms.tables import RoomGuestRow, RoomSummaryRow
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow, RoomSummaryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
 from coopnode.sales.cart import checkout
@@ -41,7 +42,9 @@ MAX_LISTED_GUESTS = 200
 
 def list_guests(tx: Transaction, context: NodeContext, request: ListRoomGuests) -> HostedGuestList:
     """Return the goal room guests that this node hosts, even in rooms that this member is not part of."""
-    return HostedGuestList(_serialize_guests(tx, context, tx.goal_rooms.list_guest_summaries()[:MAX_LISTED_GUESTS]))
+    return HostedGuestList(
+        _serialize_guests(tx, context, tx.table(GoalRoomTable).list_guest_summaries()[:MAX_LISTED_GUESTS])
+    )
 
 
 def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]) -> list[HostedGuest]:
@@ -56,7 +59,12 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
         if loaded is None or participant is None:
             continue
         email = next(
-            (guest.email for guest in tx.goal_rooms.list_guests(summary.room_id) if guest.seat == summary.seat), ""
+            (
+                guest.email
+                for guest in tx.table(GoalRoomTable).list_guests(summary.room_id)
+                if guest.seat == summary.seat
+            ),
+            "",
         )
         guests.append(
             HostedGuest(
@@ -109,12 +117,14 @@ def erase_guest_by_email(
     checkouts = [
         orders
         for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
-        if tx.companies.get_purchase(orders[0].cart_id) is None  # a company's orders are its own records
+        if tx.table(CompanyTable).get_purchase(orders[0].cart_id) is None  # a company's orders are its own records
         and any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
     ]
-    room_guests = [guest for guest in tx.goal_rooms.list_guests_with_email() if guest.email.casefold() == email]
+    room_guests = [
+        guest for guest in tx.table(GoalRoomTable).list_guests_with_email() if guest.email.casefold() == email
+    ]
     report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
-    is_invited = bool(tx.companies.list_invitations(parse_email(request.email).lower()))
+    is_invited = bool(tx.table(CompanyTable).list_invitations(parse_email(request.email).lower()))
     if user := leave_companies(tx, context, parse_email(request.email).lower()):
         tx.buyer_users.delete_account(user.account_id)
     elif not (checkouts or room_guests or report_ids or is_invited):
@@ -137,7 +147,7 @@ def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, 
         raise InvalidInputError("Your email address has already been set.")
     if not parse_email(email):
         raise InvalidInputError("Enter your email address.")
-    tx.goal_rooms.save_guest(replace(guest, email=parse_email(email)))
+    tx.table(GoalRoomTable).save_guest(replace(guest, email=parse_email(email)))
     request_email_consent(tx, context, guest.room_id, guest.seat, parse_email(email))
 
 
@@ -157,7 +167,9 @@ def request_email_consent(tx: Transaction, context: NodeContext, room_id: bytes,
 def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> HostedGuest:
     room_query = " ".join(room.split()).casefold()
     # Search all guests, not only the listed ones.
-    summaries = [summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)]
+    summaries = [
+        summary for summary in tx.table(GoalRoomTable).list_guest_summaries() if _matches_room(summary, room_query)
+    ]
     return _resolve_guest(_serialize_guests(tx, context, summaries), name)
 
 

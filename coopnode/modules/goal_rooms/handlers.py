@@ -22,6 +22,7 @@ from coopnode.modules.goal_rooms import (
 )
 from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership
 from coopnode.modules.goal_rooms.service import LoadedRoom
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -66,7 +67,11 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     if loaded is None:
         return
-    rooms, own_id, applied = mailbox.tx.goal_rooms, mailbox.context.member_id, _get_newly_applied(causal_order, new)
+    rooms, own_id, applied = (
+        mailbox.tx.table(GoalRoomTable),
+        mailbox.context.member_id,
+        _get_newly_applied(causal_order, new),
+    )
     membership, was_removed = incoming_entry_limits.get_room_membership(loaded, own_id), rooms.is_removed(room_id)
     is_removed = membership is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
@@ -136,7 +141,7 @@ def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> froze
 
 def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owed: Sequence[RoomEntry]) -> None:
     """Send a member the goal room log entries it lacks, starting with those that invited it and this member."""
-    rooms = mailbox.tx.goal_rooms
+    rooms = mailbox.tx.table(GoalRoomTable)
     invitations = [*_get_invitations(loaded, member_id), *_get_invitations(loaded, mailbox.context.member_id)]
     missing_ids = rooms.filter_undelivered(
         loaded.room_id, member_id, {room_entry.entry_id for room_entry in (*invitations, *owed)}
@@ -184,7 +189,9 @@ def _cancel_deliveries(mailbox: MessageBox, room_id: bytes) -> None:
             continue  # This one is being returned to an author who lost it.
         mailbox.tx.messages.mark_delivered(pending.message_id, pending.member_id, None)
         entry_ids = [entry.decode_entry(data).entry_id for data, _ in message.body.get("entries", ())]
-        mailbox.tx.goal_rooms.mark_undelivered(room_id, pending.member_id, entry_ids)  # Resend if invited again.
+        mailbox.tx.table(GoalRoomTable).mark_undelivered(
+            room_id, pending.member_id, entry_ids
+        )  # Resend if invited again.
 
 
 def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: dict[str, object]) -> None:
@@ -221,7 +228,7 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     """Process new direct messages about goal rooms: store their log entries and answer requests for more."""
-    rooms, new = mailbox.tx.goal_rooms, dict[tuple[bytes, bytes], list[bytes]]()
+    rooms, new = mailbox.tx.table(GoalRoomTable), dict[tuple[bytes, bytes], list[bytes]]()
     for count, data in mailbox.tx.messages.list_after(thread_id, rooms.get_thread_cursor(thread_id)):
         message = messages.decode_direct_message(data)
         room_id, sender = message.body["room"], message.member_id
@@ -265,16 +272,16 @@ def _ingest_entries(mailbox: MessageBox, room_id: bytes, message: DirectMessage)
             stored_ids.append(room_entry.entry_id)
             new_ids += [room_entry.entry_id] if is_new else []
     if new_ids:
-        mailbox.tx.goal_rooms.add_room(room_id, mailbox.context.env.now_ms())
+        mailbox.tx.table(GoalRoomTable).add_room(room_id, mailbox.context.env.now_ms())
     # Our own messages are returned by their recipient.
     peer = next(iter(message.recipients)) if message.member_id == mailbox.context.member_id else message.author
-    mailbox.tx.goal_rooms.mark_delivered(room_id, get_party_member_id(peer), stored_ids)
+    mailbox.tx.table(GoalRoomTable).mark_delivered(room_id, get_party_member_id(peer), stored_ids)
     return new_ids
 
 
 def _request_missing_entries(mailbox: MessageBox, room_id: bytes, member_id: bytes) -> None:
     """Ask a member's node for the entries and file parts that we are missing, rate-limiting repeats."""
-    rooms, now_ms = mailbox.tx.goal_rooms, mailbox.context.env.now_ms()
+    rooms, now_ms = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms()
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     missing = sorted(causal_order.missing | files.list_missing_parts(mailbox.tx, loaded))
     if not missing or member_id == mailbox.context.member_id or not mailbox.can_send or rooms.is_removed(room_id):
@@ -304,7 +311,7 @@ def _serve_entry_request(
     thread_id = derive_thread_id(room_id, own_id, member_id, mailbox.context.env.now_ms())
     if mailbox.load_thread(thread_id).next_numbers.get(make_party_id(own_id), 0) >= MAX_MESSAGES_PER_PERIOD:
         return
-    rooms = mailbox.tx.goal_rooms
+    rooms = mailbox.tx.table(GoalRoomTable)
     for part_id in sorted(rooms.get_file_part_ids(room_id).intersection(requested_ids)):
         delivery_id = hashlib.sha256(part_id + thread_id).digest()  # Once per period, however often it is requested.
         if rooms.filter_undelivered(room_id, member_id, [delivery_id]):
@@ -328,7 +335,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     ):
         with mailbox.isolate(ROOM_ENTRY_KIND, part=task.__name__):
             task(mailbox)
-    rooms, now_ms, own_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), mailbox.context.member_id
+    rooms, now_ms, own_id = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms(), mailbox.context.member_id
     for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():
         with mailbox.isolate(ROOM_ENTRY_KIND, part=room_id.hex()):
             service.run_new_entries_hooks(mailbox, room_id, ())

@@ -16,6 +16,7 @@ from weakref import WeakKeyDictionary
 
 from coopnode.modules.goal_rooms import service
 from coopnode.modules.goal_rooms.service import REDUCER_WORK, DecodedRoomEntry, LoadedRoom, load_room
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -117,7 +118,7 @@ def admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 
 def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
-    rooms, room_id, sender = mailbox.tx.goal_rooms, message.body["room"], message.member_id
+    rooms, room_id, sender = mailbox.tx.table(GoalRoomTable), message.body["room"], message.member_id
     if sender != mailbox.context.member_id and "part" in message.body and not rooms.is_erased(room_id):
         known = load_room(mailbox.tx, room_id)[0]
         if known is None or get_room_membership(known, sender) is RoomMembership.NEVER_INVITED:

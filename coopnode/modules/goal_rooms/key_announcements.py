@@ -11,6 +11,7 @@ from itertools import pairwise
 
 from coopnode.common.errors import NodeError
 from coopnode.modules.goal_rooms import service
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.goal_rooms.changes import ChangeKind
@@ -33,7 +34,7 @@ def get_key_start_epoch(identity: MemberIdentity) -> int:
 
 def announce_key_rotation(mailbox: MessageBox) -> None:
     """Announce this member's new key in rooms that do not know of it yet."""
-    context, rooms = mailbox.context, mailbox.tx.goal_rooms
+    context, rooms = mailbox.context, mailbox.tx.table(GoalRoomTable)
     epoch = get_key_start_epoch(context.keys.identity)
     key_number = epoch // EPOCHS_PER_KEY
     if not key_number or not mailbox.can_send:

@@ -10,7 +10,7 @@ from enum import StrEnum
 
 from coopnode.modules.goal_rooms import guest_links
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
-from coopnode.modules.goal_rooms.tables import RoomSummaryRow
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomSummaryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
@@ -80,9 +80,9 @@ def update_summaries(
         if get_party_member_id(participant.party) != context.member_id:
             continue
         seat = participant.party[-1]
-        is_active = participant.is_active and not mailbox.tx.goal_rooms.is_removed(loaded.room_id)
+        is_active = participant.is_active and not mailbox.tx.table(GoalRoomTable).is_removed(loaded.room_id)
         state = "left" if not is_active else "closed" if room.outcome is not None else "open"
-        mailbox.tx.goal_rooms.save_summary(
+        mailbox.tx.table(GoalRoomTable).save_summary(
             RoomSummaryRow(
                 loaded.room_id,
                 seat,

@@ -20,6 +20,7 @@ from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor, edit_item
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -81,7 +82,7 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         shipping_fee_minor=fee_minor,
     )
     change = actor.add_item(OFFER, {"quote": msgspec.json.encode(offer), "text": get_text(form, "text")})
-    tx.goal_rooms.add_offer(actor.room.room_id, change["key"], bytes.fromhex(offer.id))
+    tx.table(GoalRoomTable).add_offer(actor.room.room_id, change["key"], bytes.fromhex(offer.id))
     return [change]
 
 
@@ -150,7 +151,7 @@ def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: R
 
 def withdraw_lapsed_offers(tx: Transaction, room: service.LoadedRoom) -> None:
     """Withdraw this member's offers that have lapsed in a room, unless they have been ordered."""
-    for key, offer_id in tx.goal_rooms.list_offers(room.room_id):
+    for key, offer_id in tx.table(GoalRoomTable).list_offers(room.room_id):
         item, row = room.room.items.get(key), tx.offers.get(offer_id)
         if item and row and has_lapsed(room.room, item) and offers.get_accepting_order(tx, row) is None:
             offers.withdraw_offer(tx, offer_id)
@@ -160,8 +161,8 @@ def post_order_updates(mailbox: MessageBox) -> None:
     """Post each status change of an order to the offer that it accepted, once."""
     if not mailbox.can_auto_reply:  # After a restore, the updates may already have been posted.
         return
-    for room_id, key, number, status in mailbox.tx.goal_rooms.list_changed_offers():
-        mailbox.tx.goal_rooms.set_offer_status(room_id, key, status)
+    for room_id, key, number, status in mailbox.tx.table(GoalRoomTable).list_changed_offers():
+        mailbox.tx.table(GoalRoomTable).set_offer_status(room_id, key, status)
         loaded, _ = service.load_room(mailbox.tx, room_id)
         if loaded is None or key not in loaded.room.items or not loaded.can_edit(loaded.room.items[key].author):
             continue

@@ -42,6 +42,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 )
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -55,7 +56,7 @@ ID_SUFFIX_LENGTH = 6
 
 def list_rooms(tx: Transaction, context: NodeContext, request: ListRooms) -> RoomList:
     """Return this member's rooms, most recently changed first."""
-    summaries = tx.goal_rooms.list_summaries()
+    summaries = tx.table(GoalRoomTable).list_summaries()
     room_ids = [summary.room_id for summary in summaries]
     unseen = tx.notifications.get_unseen(notifications.NOTIFICATION_SCOPE, room_ids) if room_ids else {}
     return RoomList([views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries])
@@ -166,15 +167,15 @@ def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> t
         for participant in participants
         if participant.is_active and messages.get_party_member_id(participant.party) == context.member_id
     ]
-    if guests and not tx.goal_rooms.is_removed(loaded.room_id):
+    if guests and not tx.table(GoalRoomTable).is_removed(loaded.room_id):
         raise InvalidInputError(
             "Your node hosts {guests} in this room, who would lose access. Wait until it is closed.",
             guests=", ".join(guests),
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
-    for guest in tx.goal_rooms.list_guests(loaded.room_id):
+    for guest in tx.table(GoalRoomTable).list_guests(loaded.room_id):
         tx.email_subscriptions.delete(guest_links.get_subscription_id(loaded.room_id, guest.seat))
-    tx.goal_rooms.delete_room(loaded.room_id)
+    tx.table(GoalRoomTable).delete_room(loaded.room_id)
     return RoomReference(loaded.room_id.hex()), PostCommit()
 
 

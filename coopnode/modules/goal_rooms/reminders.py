@@ -9,6 +9,7 @@ from __future__ import annotations
 from coopnode.modules.goal_rooms import notifications, service
 from coopnode.modules.goal_rooms.notifications import RoomNotificationKind
 from coopnode.modules.goal_rooms.service import LoadedRoom
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom
@@ -24,7 +25,7 @@ def list_reminder_times(room: GoalRoom, party: bytes) -> list[int]:
 
 def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
     """Schedule each local participant's next reminder in a goal room, unless an overdue one is still unsent."""
-    rooms, now_ms, room_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), loaded.room_id
+    rooms, now_ms, room_id = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms(), loaded.room_id
     for party in loaded.room.participants:
         if (
             get_party_member_id(party) == mailbox.context.member_id
@@ -41,8 +42,8 @@ def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
 def send_due_reminders(mailbox: MessageBox) -> None:
     """Queue each due reminder once."""
     now_ms = mailbox.context.env.now_ms()
-    for room_id, seat, since_ms in mailbox.tx.goal_rooms.list_due_reminders(now_ms):
-        mailbox.tx.goal_rooms.set_reminder(room_id, seat, None)
+    for room_id, seat, since_ms in mailbox.tx.table(GoalRoomTable).list_due_reminders(now_ms):
+        mailbox.tx.table(GoalRoomTable).set_reminder(room_id, seat, None)
         loaded, _ = service.load_room(mailbox.tx, room_id)
         if loaded is None:
             continue

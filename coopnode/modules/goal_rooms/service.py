@@ -15,9 +15,9 @@ from typing import Any, NamedTuple
 
 from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.features import get_modules
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms.tables import StoredRoomEntry
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import causal_order as room_causal_order
@@ -109,7 +109,7 @@ _lock = Lock()
 
 def load_room(tx: Transaction, room_id: bytes) -> tuple[LoadedRoom | None, CausalOrder]:
     """Return a goal room and the causal order of its log entries. The room is None until its first entry arrives."""
-    ids = tx.goal_rooms.get_entry_ids(room_id)
+    ids = tx.table(GoalRoomTable).get_entry_ids(room_id)
     with _lock:
         cached = _room_cache.get(room_id)
     if cached is None or cached.ids != ids:
@@ -136,9 +136,9 @@ def _build_room(tx: Transaction, room_id: bytes, ids: Mapping[bytes, bool], cach
     }
     new_entries: dict[bytes, DecodedRoomEntry] = {}
     for row in (
-        tx.goal_rooms.list_entries(room_id)
+        tx.table(GoalRoomTable).list_entries(room_id)
         if not entries
-        else map(tx.goal_rooms.get_entry, ids.keys() - entries.keys())
+        else map(tx.table(GoalRoomTable).get_entry, ids.keys() - entries.keys())
     ):
         new_entries[row.entry_id] = DecodedRoomEntry(entry.decode_entry(row.data), row.content)
     is_append_only = cached is not None and len(entries) == len(cached_entries)
@@ -191,7 +191,7 @@ def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: in
     )
     if loaded is None or participant is None:
         raise NotFoundError("Room not found. See `coopnode room list`.")
-    if seat != MEMBER_SEAT and (not participant.is_active or tx.goal_rooms.is_removed(room_id)):
+    if seat != MEMBER_SEAT and (not participant.is_active or tx.table(GoalRoomTable).is_removed(room_id)):
         raise NodeError("You are no longer in this room. Your contributions remain there.", status=403, code="removed")
     if participant.leave_entry_id is not None or (
         seat != MEMBER_SEAT and participant.history_access is RoomHistoryAccess.NO_CHAT
@@ -229,7 +229,7 @@ def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -
 
 def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = MEMBER_SEAT) -> LoadedRoom:
     """Return the room matching an ID or title prefix. Raises NotFoundError or InvalidInputError."""
-    query, summaries = " ".join(text.split()).casefold(), tx.goal_rooms.list_summaries(seat)
+    query, summaries = " ".join(text.split()).casefold(), tx.table(GoalRoomTable).list_summaries(seat)
     matches = [
         summary
         for summary in summaries
@@ -250,13 +250,15 @@ def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = M
 
 NewEntriesHook = Callable[[MessageBox, bytes, Sequence[bytes]], None]
 """Callback invoked with the room ID and the IDs of newly stored entries."""
-NEW_ENTRIES_HOOKS: list[NewEntriesHook] = []
+NEW_ENTRIES_HOOKS: list[NewEntriesHook] = [
+    lambda *args: get_modules()["goal_rooms"].load("handlers:handle_new_entries")(*args),
+    lambda *args: get_modules()["rfqs"].load("responses:repost_response")(*args),
+]
 """Set by `node.registry`, because the modules that define the hooks import this one."""
 
 
 def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
     """Run the registered hooks for a goal room's *new* log entries, whether written here or received."""
-    MESSAGE_HANDLERS.load()  # also sets the hooks
     for hook in NEW_ENTRIES_HOOKS:
         hook(mailbox, room_id, new)
 
@@ -285,7 +287,7 @@ def _write_entry(
     membership = context.require_membership()
     require_can_send(context)
     author = messages.make_party_id(context.member_id, seat)
-    if loaded is not None and tx.goal_rooms.is_removed(loaded.room_id):
+    if loaded is not None and tx.table(GoalRoomTable).is_removed(loaded.room_id):
         raise InvalidInputError("You have been removed from this room.")
     if loaded is not None and loaded.is_over_quota(context.member_id):
         raise InvalidInputError("Your node has reached its quota in this room. Open a new room to continue.")
@@ -308,7 +310,7 @@ def _write_entry(
             "This could not be saved: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     cached = _room_cache.get(room_entry.room_id)
-    tx.goal_rooms.add_entry(
+    tx.table(GoalRoomTable).add_entry(
         room_entry.room_id,
         StoredRoomEntry(room_entry.entry_id, room_entry.signed.to_bytes(), payload),
         room_entry.at_ms,
@@ -322,7 +324,7 @@ def _write_entry(
             raise InvalidInputError(
                 "This action is not possible: {detail}.", detail=record.detail, code=record.reason.value
             )
-    tx.goal_rooms.add_room(room_entry.room_id, room_entry.at_ms)
+    tx.table(GoalRoomTable).add_room(room_entry.room_id, room_entry.at_ms)
     run_new_entries_hooks(mailbox, room_entry.room_id, [room_entry.entry_id])
     return updated
 
@@ -342,7 +344,7 @@ def ingest_entry(
     room_entry = entry.decode_entry(data)
     if room_entry.room_id != room_id:
         raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entry belongs to another room")
-    if mailbox.tx.goal_rooms.has_entry_content(room_entry.entry_id):
+    if mailbox.tx.table(GoalRoomTable).has_entry_content(room_entry.entry_id):
         return room_entry, False
     identity = mailbox.context.require_membership().get_identity(get_party_member_id(room_entry.author))
     if identity is None:
@@ -351,6 +353,6 @@ def ingest_entry(
     entry.check_payload(
         room_entry, payload
     )  # The reducer validates the contents; others depend on the entry either way.
-    return room_entry, mailbox.tx.goal_rooms.add_entry(
+    return room_entry, mailbox.tx.table(GoalRoomTable).add_entry(
         room_id, StoredRoomEntry(room_entry.entry_id, data, payload), mailbox.context.env.now_ms()
     )

@@ -7,10 +7,11 @@ rebuilt from the entries.
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 from typing import NamedTuple
+
+from coopnode.storage.module_table import ModuleTable
 
 
 class StoredRoomEntry(NamedTuple):
@@ -62,11 +63,8 @@ class ArchivedTestimonialRow(NamedTuple):
     """Title of the room."""
 
 
-class GoalRoomTable:
+class GoalRoomTable(ModuleTable):
     """Access to the `room_seats` and `room_*` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     # Entries
 

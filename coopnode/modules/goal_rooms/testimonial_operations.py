@@ -33,7 +33,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     WrittenTestimonial,
 )
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
-from coopnode.modules.goal_rooms.tables import ArchivedTestimonialRow
+from coopnode.modules.goal_rooms.tables import ArchivedTestimonialRow, GoalRoomTable
 from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.catalog.records import TESTIMONIAL
@@ -314,14 +314,16 @@ def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTesti
     """Return all locally stored testimonials about this member, newest first."""
     own_party = messages.make_party_id(context.member_id)
     by_key: dict[bytes, _ReceivedTestimonial] = {}
-    for summary in tx.goal_rooms.list_summaries():
+    for summary in tx.table(GoalRoomTable).list_summaries():
         # Building a room is slow, and few rooms contain a testimonial.
-        if not any(b"testimonial" in (row.content or b"") for row in tx.goal_rooms.list_entries(summary.room_id)):
+        if not any(
+            b"testimonial" in (row.content or b"") for row in tx.table(GoalRoomTable).list_entries(summary.room_id)
+        ):
             continue
         loaded, _ = service.load_room(tx, summary.room_id)
         for data in () if loaded is None else loaded.room.testimonials.get(own_party, ()):
             _add_received(by_key, context, data, summary.room_id.hex(), summary.title)
-    for archived in tx.goal_rooms.list_archived_testimonials():
+    for archived in tx.table(GoalRoomTable).list_archived_testimonials():
         if archived.key not in by_key:
             _add_received(by_key, context, archived.data, "", archived.title)
     for key, value in own_records.get_own_records(tx, context, TESTIMONIAL).items():
@@ -339,7 +341,7 @@ def archive_testimonials(tx: Transaction, context: NodeContext, loaded: LoadedRo
         except ProtocolError:
             continue
         if signed.subject_id == context.member_id:
-            tx.goal_rooms.archive_testimonial(ArchivedTestimonialRow(signed.key, data, loaded.room.title))
+            tx.table(GoalRoomTable).archive_testimonial(ArchivedTestimonialRow(signed.key, data, loaded.room.title))
 
 
 def _add_received(

@@ -29,6 +29,7 @@ from coopnode.modules.group_buys.labels import (
     PURCHASE_CANCELED_MESSAGE,
     SHORTAGE_MESSAGE,
 )
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
@@ -458,7 +459,7 @@ def _get_rejection_message(
 def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
     """Return whether a member's shares together leave room for others, or the member has a trade account."""
     tx, own_id = mailbox.tx, mailbox.context.member_id
-    account = tx.trade_accounts.get(own_id, request.member_id)
+    account = tx.table(TradeAccountTable).get(own_id, request.member_id)
     if account is not None and account.status == AccountStatus.APPROVED:
         return True
     key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]

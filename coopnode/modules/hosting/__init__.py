@@ -3,3 +3,16 @@
 A tenant has its own process, keys and data directory; the host never signs for it. Hosting settings are stored outside
 that directory, so it can be moved elsewhere.
 """
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Hosted shops"),
+    description=Message("Host sellers who do not run their own node."),
+    is_opt_in=True,
+    commands={"host": Command("cli:host", "Administration", "Host sellers who do not run their own node.")},
+    admin_routes={"admin": ["/admin/hosting"]},
+    menu=[MenuEntry("coop", Message("Hosted shops"), "/admin/hosting", "security:write")],
+)

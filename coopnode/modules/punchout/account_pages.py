@@ -10,12 +10,12 @@ from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.modules.companies.account_pages.frame import CompanyPage
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.modules.punchout import connections
 from coopnode.modules.punchout import shop as punchout
 from coopnode.modules.punchout.connections import ConnectionSettings
-from coopnode.modules.punchout.tables import PUNCHOUT_JOB
+from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
@@ -30,12 +30,12 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         account_id, site = access.company.account_id, punchout.get_site_url(node, request)
-        connection = tx.punchout.get_connection(account_id)
+        connection = tx.table(PunchOutTable).get_connection(account_id)
         form = {"identity": access.company.customer_id.hex()[:16], "secret": connections.generate_token(node.context)}
         if connection is not None:
             form = {} if connection.secret else form
             form |= {name: getattr(connection, name) for name in ("identity", "return_urls", "outbound_url")}
-        documents = tx.punchout.list_documents(account_id, MAX_SHOWN_DOCUMENTS)
+        documents = tx.table(PunchOutTable).list_documents(account_id, MAX_SHOWN_DOCUMENTS)
         return {
             "is_connected": connection is not None,
             "has_secret": connection is not None and bool(connection.secret),
@@ -43,7 +43,11 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             "cxml_url": site + punchout.CXML_PATH,
             "oci_url": site + punchout.OCI_PATH,
             "documents": [
-                (document, tx.companies.get_purchase(document.cart_id), tx.jobs.get(PUNCHOUT_JOB, document.payload_id))
+                (
+                    document,
+                    tx.table(CompanyTable).get_purchase(document.cart_id),
+                    tx.jobs.get(PUNCHOUT_JOB, document.payload_id),
+                )
                 for document in documents
             ],
         }
@@ -57,7 +61,9 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     page = CompanyPage(auth, f"{COMPANY_PATH}/punchout", "punchout", build, CompanyRole.ADMINISTRATOR)
     yield page.route
     yield page.form_route("", save, fresh=True)
-    yield page.admin_route("/retry", lambda tx, access, _form: tx.punchout.requeue(access.company.account_id))
     yield page.admin_route(
-        "/delete", lambda tx, access, _form: tx.punchout.delete_connection(access.company.account_id)
+        "/retry", lambda tx, access, _form: tx.table(PunchOutTable).requeue(access.company.account_id)
+    )
+    yield page.admin_route(
+        "/delete", lambda tx, access, _form: tx.table(PunchOutTable).delete_connection(access.company.account_id)
     )

@@ -18,9 +18,9 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import users
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession
-from coopnode.modules.punchout.tables import PunchOutConnectionRow
+from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
 from coopnode.storage import Transaction
 
@@ -52,7 +52,7 @@ def generate_token(context: NodeContext) -> str:
 def save_connection(tx: Transaction, context: NodeContext, user_id: int, settings: ConnectionSettings) -> None:
     """Create or change the connection of an administrator's company, and end its sessions. Raises NodeError."""
     account_id = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company.account_id
-    previous, return_urls = tx.punchout.get_connection(account_id), settings.return_urls.split()
+    previous, return_urls = tx.table(PunchOutTable).get_connection(account_id), settings.return_urls.split()
     secret = settings.secret or ("" if previous is None else decrypt_secret(context, previous.secret))
     for name in ("identity", "secret", "outbound_secret"):
         text = getattr(settings, name)
@@ -74,7 +74,7 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
         raise InvalidInputError("Enter a public URL that starts with https://.").for_field("outbound_url")
     # The other system's secret must not follow the URL to another host.
     is_kept = previous is not None and previous.outbound_url == settings.outbound_url and not settings.outbound_secret
-    tx.punchout.save_connection(
+    tx.table(PunchOutTable).save_connection(
         PunchOutConnectionRow(
             account_id,
             settings.identity,
@@ -84,11 +84,11 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
             previous.outbound_secret if previous and is_kept else encrypt_secret(context, settings.outbound_secret),
         )
     )
-    tx.punchout.delete_sessions(context.env.now_ms(), account_id=account_id)
+    tx.table(PunchOutTable).delete_sessions(context.env.now_ms(), account_id=account_id)
     is_new = previous is None or secret != decrypt_secret(context, previous.secret)
     for user in users.list_active_users(tx, account_id):
         if is_new or user.user_id == user_id:  # whoever sets the outbound URL can have the secret sent there
-            tx.companies.save_user(replace(user, has_punchout_secret=int(user.user_id == user_id)))
+            tx.table(CompanyTable).save_user(replace(user, has_punchout_secret=int(user.user_id == user_id)))
 
 
 def encrypt_secret(context: NodeContext, secret: str) -> bytes:
@@ -115,7 +115,7 @@ def _find_connections(tx: Transaction, context: NodeContext, identity: str, secr
         return []
     return [
         row
-        for row in tx.punchout.list_connections(identity)
+        for row in tx.table(PunchOutTable).list_connections(identity)
         if hmac.compare_digest(_hash(decrypt_secret(context, row.secret)), _hash(secret))
     ]
 
@@ -169,8 +169,8 @@ def create_start_token(
             f"The return URL '{truncate_input(session.return_url)}' is not registered. An administrator can add it to "
             "the company's PunchOut settings.",
         )
-    tx.punchout.delete_sessions(context.env.now_ms())
-    if tx.punchout.count_sessions(session.account_id) >= MAX_SESSIONS:
+    tx.table(PunchOutTable).delete_sessions(context.env.now_ms())
+    if tx.table(PunchOutTable).count_sessions(session.account_id) >= MAX_SESSIONS:
         raise PunchOutError(560, "Too many sessions are open. Try again later.")
     return _add_session(tx, context, session, _START_PREFIX, START_TTL_MS)
 
@@ -191,19 +191,19 @@ def find_session(tx: Transaction, context: NodeContext, token: str) -> PunchOutS
 
 def end_session(tx: Transaction, context: NodeContext, token: str) -> None:
     """End a session, if it exists."""
-    tx.punchout.delete_sessions(context.env.now_ms(), _hash(token))
+    tx.table(PunchOutTable).delete_sessions(context.env.now_ms(), _hash(token))
 
 
 def _add_session(tx: Transaction, context: NodeContext, session: PunchOutSession, prefix: str, ttl_ms: int) -> str:
     token = prefix + generate_token(context)
-    tx.punchout.add_session(
+    tx.table(PunchOutTable).add_session(
         _hash(token), session.account_id, context.env.now_ms() + ttl_ms, msgspec.json.encode(session)
     )
     return token
 
 
 def _load_session(tx: Transaction, context: NodeContext, token: str) -> PunchOutSession | None:
-    content = tx.punchout.get_session(_hash(token), context.env.now_ms())
+    content = tx.table(PunchOutTable).get_session(_hash(token), context.env.now_ms())
     return None if content is None else msgspec.json.decode(content, type=PunchOutSession)
 
 

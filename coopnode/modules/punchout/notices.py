@@ -18,10 +18,11 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobResult
 from coopnode.integrations.deliveries import SignedRequest
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout import carts, connections, cxml_reader, cxml_writer, purchase_orders
 from coopnode.modules.punchout.cxml_writer import DocumentStamp, LineStatus
 from coopnode.modules.punchout.models import PunchOutError, PunchOutItem, PurchaseOrder
-from coopnode.modules.punchout.tables import PunchOutDocumentRow
+from coopnode.modules.punchout.tables import PunchOutDocumentRow, PunchOutTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
@@ -45,20 +46,20 @@ def create_stamp(context: NodeContext) -> DocumentStamp:
 def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart_id: bytes) -> None:
     """Queue what a procurement system has not yet been told about one seller's order."""
     tx = mailbox.tx
-    row = tx.punchout.get_order(cart_id)
-    connection = None if row is None else tx.punchout.get_connection(row.account_id)
+    row = tx.table(PunchOutTable).get_order(cart_id)
+    connection = None if row is None else tx.table(PunchOutTable).get_connection(row.account_id)
     if row is None or connection is None or not connection.outbound_url:
         return
-    company = tx.companies.get(row.account_id)
-    latest = {document.subject: document for document in tx.punchout.list_order_documents(thread_id)}
+    company = tx.table(CompanyTable).get(row.account_id)
+    latest = {document.subject: document for document in tx.table(PunchOutTable).list_order_documents(thread_id)}
     for subject, write in _list_notices(tx, thread_id, order, purchase_orders.load_order(row)):
         digest, previous = hashlib.sha256(write(DocumentStamp("", 0), "").encode()).digest(), latest.get(subject)
         if previous is not None and previous.digest == digest:
             continue
         stamp = create_stamp(mailbox.context)
-        number = 1 + sum(document.number for document in tx.punchout.list_documents(row.account_id, 1))
+        number = 1 + sum(document.number for document in tx.table(PunchOutTable).list_documents(row.account_id, 1))
         request = str(write(stamp, "" if previous is None else previous.payload_id))
-        tx.punchout.queue_document(
+        tx.table(PunchOutTable).queue_document(
             PunchOutDocumentRow(
                 row.account_id,
                 number,
@@ -137,8 +138,11 @@ def _allocate(items: Sequence[PunchOutItem], quantities: Mapping[str, Decimal | 
 
 def build_request(tx: Transaction, context: NodeContext, job: JobRow) -> SignedRequest:
     """Return the request that sends a job's document. Raises NodeError."""
-    document = {row.payload_id: row for row in tx.punchout.list_order_documents(job.subject_id)}[job.key]
-    row, connection = tx.punchout.get_order(document.cart_id), tx.punchout.get_connection(document.account_id)
+    document = {row.payload_id: row for row in tx.table(PunchOutTable).list_order_documents(job.subject_id)}[job.key]
+    row, connection = (
+        tx.table(PunchOutTable).get_order(document.cart_id),
+        tx.table(PunchOutTable).get_connection(document.account_id),
+    )
     if row is None or connection is None or not connection.outbound_url:
         raise NodeError("No URL is set for confirmations and ship notices.")
     secrets = (

@@ -19,10 +19,10 @@ from msgspec.structs import replace
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import company_keys, purchases, users
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow, PurchaseStatus
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseStatus
 from coopnode.modules.punchout import carts
 from coopnode.modules.punchout.models import EACH, SHIPPING_PREFIX, PunchOutError, PunchOutItem, PurchaseOrder
-from coopnode.modules.punchout.tables import PunchOutOrderRow
+from coopnode.modules.punchout.tables import PunchOutOrderRow, PunchOutTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
@@ -47,7 +47,7 @@ def receive_order(
     """
     access_token = _derive_access_token(context, company, order.order_id)
     cart_id = checkout.hash_access_token(access_token)
-    known = None if order.envelope.is_test else tx.punchout.get_order(cart_id)
+    known = None if order.envelope.is_test else tx.table(PunchOutTable).get_order(cart_id)
     if order.kind == "delete":
         return ("There is no such order.", PostCommit()) if known is None else _cancel(MessageBox(tx, context), cart_id)
     if known is not None:
@@ -65,7 +65,7 @@ def receive_order(
         return "This order had already been received. Nothing was ordered again.", PostCommit()
     if any(
         row.purchase_order_number == order.order_id and not row.encrypted_token
-        for row in tx.companies.list_purchases(company.account_id, PurchaseStatus.ORDERED)
+        for row in tx.table(CompanyTable).list_purchases(company.account_id, PurchaseStatus.ORDERED)
     ):
         raise PunchOutError(
             409, f"Order {order.order_id} was already placed through the company's previous site. Nothing was ordered."
@@ -78,7 +78,7 @@ def receive_order(
     estimates = estimate_cart(tx, context, cart, destination, customer_id=company.customer_id)
     if problems := list(_list_problems(order, estimates)):
         raise PunchOutError(412, " ".join(["Nothing was ordered.", *problems[:MAX_REPORTED_PROBLEMS]]))
-    centers = tx.companies.list_cost_centers(company.account_id)
+    centers = tx.table(CompanyTable).list_cost_centers(company.account_id)
     request = purchases.PurchaseRequest(
         tuple(map(_build_draft, estimates)),
         address,
@@ -92,7 +92,7 @@ def receive_order(
             tx, context, users.require_access(tx, user_id, CompanyRole.REQUESTER), request, needs_cost_center=False
         )
         return "The order is valid. Nothing was ordered, because deploymentMode is test.", PostCommit()
-    tx.punchout.add_order(PunchOutOrderRow(cart_id, company.account_id, msgspec.json.encode(order)))
+    tx.table(PunchOutTable).add_order(PunchOutOrderRow(cart_id, company.account_id, msgspec.json.encode(order)))
     purchase, post_commit = purchases.submit_purchase(tx, context, user_id, access_token, request, is_approved=True)
     return f"Sent to {len(estimates)} seller(s) as purchase {purchase.number}.", post_commit
 

@@ -18,7 +18,7 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import format_currency
 from coopnode.common.schemas import Json
-from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.modules.punchout import carts, connections, cxml_reader, cxml_writer, notices, oci, purchase_orders
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession, PurchaseOrder
 from coopnode.node.runtime import NodeRuntime
@@ -230,7 +230,7 @@ async def _read_document(request: web.Request) -> bytes:
 
 
 def _require_company(tx: Transaction, account_id: int) -> CompanyRow:
-    company = tx.companies.get(account_id)
+    company = tx.table(CompanyTable).get(account_id)
     if company is None:
         raise NotFoundError("This PunchOut session has ended. Start again in your procurement system.")
     return company

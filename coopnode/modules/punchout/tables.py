@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
 
-from coopnode.storage.tables.jobs import JobRow, JobTable
+from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.tables.jobs import JobRow
 
 PUNCHOUT_JOB = "punchout"
 """Sends a document. Its key is the payload ID, and its destination the account ID. It is gone once that is done."""
@@ -55,11 +55,8 @@ class PunchOutDocumentRow:
     """The XML inside `Request`."""
 
 
-class PunchOutTable:
+class PunchOutTable(ModuleTable):
     """Access to the `punchout_*` tables."""
-
-    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
-        self._db, self._jobs = connection, jobs
 
     def save_connection(self, connection: PunchOutConnectionRow) -> None:
         """Insert or replace a company's connection."""

@@ -13,6 +13,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.companies import purchases
 from coopnode.modules.companies.account_pages.frame import CompanyPage
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs import forms as rfq_forms
@@ -44,7 +45,9 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         return {
             "rfq": rfq,
             "purchases": {answer.order: rfqs.find_purchase(tx, bytes.fromhex(answer.order)) for answer in rfq.answers},
-            "cost_centers": [(name, name) for name in tx.companies.list_cost_centers(access.company.account_id)],
+            "cost_centers": [
+                (name, name) for name in tx.table(CompanyTable).list_cost_centers(access.company.account_id)
+            ],
         }
 
     async def start_from_cart(request: web.Request, session: BuyerSession) -> web.Response:

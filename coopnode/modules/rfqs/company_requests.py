@@ -12,7 +12,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases, users
 from coopnode.modules.companies.purchases import PurchaseRequest
-from coopnode.modules.companies.tables import CompanyRole, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.rfqs import requests
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -93,7 +93,7 @@ def accept_quote(
 def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
     """Return the purchase that accepts one seller's quote, unless it has come to nothing."""
     sent = tx.offers.get_rfq(thread_id)
-    purchase = None if sent is None else tx.companies.get_purchase(sent.purchase_id)
+    purchase = None if sent is None else tx.table(CompanyTable).get_purchase(sent.purchase_id)
     if purchase is None or purchase.status is PurchaseStatus.PENDING:
         return purchase
     is_sold = any(row.status not in purchases.UNSOLD_STATUSES for row in tx.orders.list_by_cart(purchase.cart_id))

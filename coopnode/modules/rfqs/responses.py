@@ -30,9 +30,10 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     SentRfqResponse,
 )
 from coopnode.modules.goal_rooms.schemas import RoomResponse
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.modules.rfqs import records as shopping_rfqs
 from coopnode.modules.rfqs.records import PublishedRfq
-from coopnode.modules.rfqs.tables import RfqResponseRow
+from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -78,7 +79,7 @@ def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq)
         if own_records.get_own_record(tx, context, LISTING, records.make_listing_key(sku)) is None:
             raise NotFoundError("You have no product with SKU '{sku}'.", sku=sku)
     thread_id = rfq_response.derive_response_thread_id(requester_id, context.member_id, rfq.key)
-    previous = tx.rfq_responses.get(thread_id)
+    previous = tx.table(RfqResponseTable).get(thread_id)
     if previous is not None and _has_open_room(tx, previous):
         raise InvalidInputError("You already share a goal room for this request. Write there instead.")
     body = {"rfq": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
@@ -129,7 +130,7 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
 
 def list_rfq_responses(tx: Transaction, context: NodeContext, request: ListRfqResponses) -> RfqResponseList:
     """Return the RFQ responses that this member has received and sent, newest first."""
-    catalog, rows, own_id = CatalogReader(tx, context), tx.rfq_responses.list_all(), context.member_id
+    catalog, rows, own_id = CatalogReader(tx, context), tx.table(RfqResponseTable).list_all(), context.member_id
     return RfqResponseList(
         received=[_serialize_response(tx, context, catalog, row) for row in rows if row.requester == own_id],
         sent=[_serialize_response(tx, context, catalog, row) for row in rows if row.responder == own_id],
@@ -194,13 +195,15 @@ def accept_rfq_responses(
             post_commit.merge(operations.invite_participant(tx, context, InviteToRoom(room, member, role=role))[1])
     view = operations.get_room(tx, context, GetRoom(room))
     for response in chosen:
-        tx.rfq_responses.set_room(response.thread_id, bytes.fromhex(room))
+        tx.table(RfqResponseTable).set_room(response.thread_id, bytes.fromhex(room))
     return view, post_commit
 
 
 def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqResponseRow:
     """Return a received RFQ response by ID or author. Raises NotFoundError or InvalidInputError."""
-    responses = [response for response in tx.rfq_responses.list_all() if response.requester == context.member_id]
+    responses = [
+        response for response in tx.table(RfqResponseTable).list_all() if response.requester == context.member_id
+    ]
     query = text.strip().casefold()
     matches = [
         response
@@ -221,7 +224,7 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
 
 def _find_rfq_room(tx: Transaction, context: NodeContext, key: str) -> service.LoadedRoom | None:
     """Return this member's open room for one of its own RFQs."""
-    for summary in tx.goal_rooms.list_summaries():
+    for summary in tx.table(GoalRoomTable).list_summaries():
         if summary.role == RoomRole.BUYER and summary.status == "open":
             loaded = service.require_room(tx, context, summary.room_id)
             if loaded.room.rfq_key == key:
@@ -266,7 +269,7 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
         raise ProtocolError(RejectionReason.QUOTA, f"a response can be revised at most {MAX_RESPONSE_REVISIONS} times")
     recent = [
         response
-        for response in tx.rfq_responses.list_all()
+        for response in tx.table(RfqResponseTable).list_all()
         if response.responder == author and response.at_ms > now_ms - DAY_MS
     ]
     if len(recent) >= MAX_RESPONSES_PER_DAY and all(response.thread_id != message.thread_id for response in recent):
@@ -281,10 +284,10 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if thread_state.first_message is None:
         return
     latest = thread_state.by_author[thread_state.first_message.author][-1]
-    body, previous = latest.body, mailbox.tx.rfq_responses.get(thread_id)
+    body, previous = latest.body, mailbox.tx.table(RfqResponseTable).get(thread_id)
     at_ms = min(latest.sent_at_ms, mailbox.context.env.now_ms())
     requester_id, skus = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("skus", ()))
-    mailbox.tx.rfq_responses.save(
+    mailbox.tx.table(RfqResponseTable).save(
         RfqResponseRow(thread_id, requester_id, latest.member_id, body["rfq"], body["kind"], body["text"], skus, at_ms)
     )
     if previous is None and requester_id == mailbox.context.member_id:
@@ -296,19 +299,21 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             thread_id, NOTIFICATION_SCOPE, NOTIFICATION_KIND, mailbox.context.env.now_ms(), channels
         )
     if previous is not None and previous.at_ms < at_ms and not _has_open_room(mailbox.tx, previous):
-        mailbox.tx.rfq_responses.set_room(thread_id, None)  # The RFQ was reopened after its room closed.
+        mailbox.tx.table(RfqResponseTable).set_room(thread_id, None)  # The RFQ was reopened after its room closed.
 
 
 def _has_open_room(tx: Transaction, response: RfqResponseRow) -> bool:
     """Return whether a response to an RFQ has led to a goal room that is still open."""
-    return any(room.room_id == response.room_id and room.status == "open" for room in tx.goal_rooms.list_summaries())
+    return any(
+        room.room_id == response.room_id and room.status == "open" for room in tx.table(GoalRoomTable).list_summaries()
+    )
 
 
 def _run_maintenance(mailbox: MessageBox) -> None:
     """Delete old RFQ responses, and stop trying to deliver responses to RFQs that have closed."""
     context, tx = mailbox.context, mailbox.tx
     now_ms, catalog = context.env.now_ms(), CatalogReader(tx, context)
-    tx.rfq_responses.delete_before(now_ms - RESPONSE_RETENTION_MS)
+    tx.table(RfqResponseTable).delete_before(now_ms - RESPONSE_RETENTION_MS)
     for pending in tx.messages.list_unacknowledged():
         stored = tx.messages.get(pending.message_id) if pending.attempts else None
         message = None if stored is None else messages.decode_direct_message(stored.data)
@@ -324,7 +329,7 @@ def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> 
     own_id, tx = mailbox.context.member_id, mailbox.tx
     responses = [
         response
-        for response in tx.rfq_responses.list_all()
+        for response in tx.table(RfqResponseTable).list_all()
         if response.responder == own_id and response.room_id is None
     ]
     loaded = service.load_room(tx, room_id)[0] if responses else None
@@ -337,9 +342,11 @@ def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> 
     if response is None:
         return
     if not mailbox.can_auto_reply:
-        tx.goal_rooms.set_delivery_pending(room_id)
+        tx.table(GoalRoomTable).set_delivery_pending(room_id)
         return
-    tx.rfq_responses.set_room(response.thread_id, room_id)  # Do this first: the write below re-enters this hook.
+    tx.table(RfqResponseTable).set_room(
+        response.thread_id, room_id
+    )  # Do this first: the write below re-enters this hook.
     if any(
         chat_message.text == response.text and chat_message.author == messages.make_party_id(own_id)
         for chat_message in loaded.room.chat

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.module_table import ModuleTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,11 +27,8 @@ class RfqResponseRow:
     """The goal room in which the conversation continues, if any."""
 
 
-class RfqResponseTable:
+class RfqResponseTable(ModuleTable):
     """Access to the `rfq_responses` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def save(self, response: RfqResponseRow) -> None:
         """Insert a response to a request for quotation, or update the one in the same message thread.

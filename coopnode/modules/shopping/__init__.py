@@ -1,1 +1,20 @@
-"""Shopping lists: parsing, product matching, and planning of pickups and deliveries."""
+"""Match a list to sellers, plan the trip, and restock what runs low."""
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Shopping lists"),
+    description=Message("Match a list to sellers, plan the trip, and restock what runs low."),
+    operations={"reorder.operations": ["reorder"], "operations": ["shopping_list"]},
+    commands={
+        "shopping-list": Command("cli:shopping_list", "Buying", "Match a shopping list to sellers and plan a route."),
+        "reorder": Command("reorder.cli:reorder", "Buying", "Track low stock as a private shopping list."),
+    },
+    admin_routes={"admin": ["/admin/shopping-lists"]},
+    menu=[
+        MenuEntry("purchasing", Message("Saved lists"), "/admin/shopping-lists", "purchasing:read"),
+        MenuEntry("purchasing", Message("Restock"), "/admin/reorder", "purchasing:read"),
+    ],
+)

@@ -12,6 +12,7 @@ from typing import TypeVar
 import msgspec
 from aiohttp import web
 
+from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.places import geocoding
 from coopnode.catalog.queries import CatalogCache, CatalogReader
@@ -30,7 +31,6 @@ from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchRespons
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
-from coopnode.common import opening_hours
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, parse_json_body
 from coopnode.web.services import listing_lookup

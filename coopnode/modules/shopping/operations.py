@@ -24,7 +24,7 @@ from coopnode.modules.shopping.rpc_schemas import (
     SaveShoppingList,
     SetProductPreference,
 )
-from coopnode.modules.shopping.tables import ShoppingListRow
+from coopnode.modules.shopping.tables import ShoppingListRow, ShoppingTable
 from coopnode.storage import Transaction
 
 MAX_LISTS, MAX_NAME_CHARS = 200, 100
@@ -40,10 +40,10 @@ def save_shopping_list(
     shopping_list = models.decode_list_link(request.encoded) if request.encoded else ShoppingList(request.text)
     if not shopping_list.parse_lines():
         raise InvalidInputError("The list is empty.")
-    if tx.shopping.get_list(name) is None and len(tx.shopping.list_all()) >= MAX_LISTS:
+    if tx.table(ShoppingTable).get_list(name) is None and len(tx.table(ShoppingTable).list_all()) >= MAX_LISTS:
         raise InvalidInputError("You have reached the limit of {limit} lists. Remove one first.", limit=MAX_LISTS)
     row = ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms())
-    tx.shopping.save_list(row)
+    tx.table(ShoppingTable).save_list(row)
     return _build_list_view(row, shopping_list), PostCommit()
 
 
@@ -51,7 +51,7 @@ def remove_shopping_list(
     tx: Transaction, context: NodeContext, request: RemoveShoppingList
 ) -> tuple[RemovedShoppingList, PostCommit]:
     """Delete a saved shopping list."""
-    if not tx.shopping.delete_list(request.name):
+    if not tx.table(ShoppingTable).delete_list(request.name):
         raise _list_not_found(request.name)
     return RemovedShoppingList(request.name), PostCommit()
 
@@ -59,13 +59,13 @@ def remove_shopping_list(
 def list_shopping_lists(tx: Transaction, context: NodeContext, request: ListShoppingLists) -> SavedListCollection:
     """Return all saved shopping lists."""
     return SavedListCollection(
-        [SavedListSummary(row.name, row.encoded, row.updated_at_ms) for row in tx.shopping.list_all()]
+        [SavedListSummary(row.name, row.encoded, row.updated_at_ms) for row in tx.table(ShoppingTable).list_all()]
     )
 
 
 def get_shopping_list(tx: Transaction, context: NodeContext, request: GetShoppingList) -> SavedListView:
     """Return a saved shopping list with its lines."""
-    row = tx.shopping.get_list(request.name)
+    row = tx.table(ShoppingTable).get_list(request.name)
     if row is None:
         raise _list_not_found(request.name)
     return _build_list_view(row, models.decode_list_link(row.encoded))
@@ -86,7 +86,7 @@ def set_product_preference(
 def load_preferences(tx: Transaction) -> dict[str, LinePreference]:
     """Return the saved product preferences, keyed by shopping list line (see `models.get_line_key`)."""
     return models.deserialize_preferences(
-        {key: json.loads(preference) for key, preference in tx.shopping.get_preferences().items()}
+        {key: json.loads(preference) for key, preference in tx.table(ShoppingTable).get_preferences().items()}
     )
 
 
@@ -97,7 +97,7 @@ def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[st
     """
     packed = models.serialize_preferences(shopping_list.preferences)
     for key in keys:
-        tx.shopping.save_preference(key, json.dumps(packed[key]) if key in packed else "")
+        tx.table(ShoppingTable).save_preference(key, json.dumps(packed[key]) if key in packed else "")
 
 
 def _build_list_view(row: ShoppingListRow, shopping_list: ShoppingList) -> SavedListView:

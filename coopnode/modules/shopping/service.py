@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from functools import cached_property
 
-from coopnode.catalog import shipping_terms
+from coopnode.catalog import opening_hours, shipping_terms
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
@@ -29,7 +29,6 @@ from coopnode.modules.shopping.road_routing import add_road_distances
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, build_shopping_trip
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.discounts.pricing import open_catalog
-from coopnode.common import opening_hours
 from coopnode.storage import Transaction
 
 _BATCH_SIZE = 5

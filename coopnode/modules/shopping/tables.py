@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import dataclass
+
+from coopnode.storage.module_table import ModuleTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,39 +17,36 @@ class ShoppingListRow:
     updated_at_ms: int
 
 
-class ShoppingTable:
+class ShoppingTable(ModuleTable):
     """Access to the `shopping_lists` and `shopping_preferences` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
 
     def save_list(self, shopping_list: ShoppingListRow) -> None:
         """Insert or replace a shopping list by name."""
         row = (shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
-        self._connection.execute("INSERT OR REPLACE INTO shopping_lists VALUES (?, ?, ?)", row)
+        self._db.execute("INSERT OR REPLACE INTO shopping_lists VALUES (?, ?, ?)", row)
 
     def get_list(self, name: str) -> ShoppingListRow | None:
         """Return a saved shopping list by name, or None."""
-        row = self._connection.execute("SELECT * FROM shopping_lists WHERE name = ?", (name,)).fetchone()
+        row = self._db.execute("SELECT * FROM shopping_lists WHERE name = ?", (name,)).fetchone()
         return None if row is None else ShoppingListRow(*row)
 
     def list_all(self) -> list[ShoppingListRow]:
         """Return all saved shopping lists, most recently changed first."""
         return [
             ShoppingListRow(*row)
-            for row in self._connection.execute("SELECT * FROM shopping_lists ORDER BY updated_at_ms DESC")
+            for row in self._db.execute("SELECT * FROM shopping_lists ORDER BY updated_at_ms DESC")
         ]
 
     def delete_list(self, name: str) -> bool:
         """Delete a saved shopping list and return whether it existed."""
-        return self._connection.execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
+        return self._db.execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
 
     def save_preference(self, key: str, preference: str) -> None:
         """Save the product preference for a shopping list line. An empty *preference* deletes it."""
-        self._connection.execute("DELETE FROM shopping_preferences WHERE line_key = ?", (key,))
+        self._db.execute("DELETE FROM shopping_preferences WHERE line_key = ?", (key,))
         if preference:
-            self._connection.execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))
+            self._db.execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))
 
     def get_preferences(self) -> dict[str, str]:
         """Return the saved product preferences, keyed by the shopping list line that they apply to."""
-        return dict(self._connection.execute("SELECT line_key, preference FROM shopping_preferences"))
+        return dict(self._db.execute("SELECT line_key, preference FROM shopping_preferences"))

@@ -7,3 +7,15 @@ Nodes gossip *items*: catalog heads (a catalog's signed version and root hash), 
 and other signed statements, such as ballots. *Anti-entropy* is the periodic catch-up with a random member; a *visit* is
 a short-lived connection opened for it.
 """
+
+from coopnode.common.features import Command, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Simulator"),
+    description=Message("Try out a co-op of any size in virtual time, with the real protocol."),
+    commands={
+        "simulate": Command("cli:simulate", "Network", "Simulate a co-op in virtual time using the real protocol.")
+    },
+)

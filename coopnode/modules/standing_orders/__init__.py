@@ -3,3 +3,18 @@
 Sellers see ordinary orders. The total that the buyer last agreed to is each order's price limit, so a higher price
 always waits for consent.
 """
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Standing orders"),
+    description=Message("Repeat a purchase every few weeks."),
+    requires=["companies"],
+    operations={"operations": ["standing_order"]},
+    commands={"standing-order": Command("cli:standing_order", "Buying", "Repeat a purchase every few weeks.")},
+    jobs={"scheduler": ["standing_order"]},
+    admin_routes={"admin": ["/admin/standing-orders"]},
+    menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
+)

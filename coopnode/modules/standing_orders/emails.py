@@ -11,9 +11,10 @@ from coopnode.common.money import format_money
 from coopnode.core.context import NodeContext
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.modules.companies import users
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, StandingOrder
+from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node.notifications import guest_email
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
@@ -24,7 +25,7 @@ def build_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Return the notice for a standing order's owner, or None if it no longer applies."""
-    row, kind = tx.standing_orders.get(notice.thread_id), NoticeKind(notice.event_kind)
+    row, kind = tx.table(StandingOrderTable).get(notice.thread_id), NoticeKind(notice.event_kind)
     standing = None if row is None else models.decode_standing_order(row)
     if standing is None or standing.is_paused != (kind is NoticeKind.PAUSED):
         return None
@@ -46,7 +47,7 @@ def build_notification(
 def _find_address(tx: Transaction, standing: StandingOrder) -> str:
     """Return the owner's email address, or an administrator's if the owner has left the company."""
     owner = standing.owner
-    if tx.companies.get(owner.account_id) is None:
+    if tx.table(CompanyTable).get(owner.account_id) is None:
         user = tx.buyer_users.get(owner.user_id)
         return "" if user is None else user.email
     active = users.list_active_users(tx, owner.account_id)

@@ -14,7 +14,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.governance.procedure.schedule import find_zone
-from coopnode.modules.standing_orders.tables import StandingOrderRow
+from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.protocol.durations import HOUR_MS
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
@@ -132,7 +132,7 @@ def get_standing_id(checkout_id: bytes) -> bytes:
 
 def is_repeated(tx: Transaction, checkout_id: bytes) -> bool:
     """Return whether a standing order was made from a checkout and has not ended."""
-    return tx.standing_orders.get(get_standing_id(checkout_id)) is not None
+    return tx.table(StandingOrderTable).get(get_standing_id(checkout_id)) is not None
 
 
 def decode_standing_order(row: StandingOrderRow) -> StandingOrder:
@@ -143,7 +143,7 @@ def decode_standing_order(row: StandingOrderRow) -> StandingOrder:
 def save_standing_order(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
     """Store a standing order with the time at which it next needs attention."""
     wake_at_ms = None if standing.is_paused else standing.order_at_ms or standing.scheduled_ms - NOTICE_LEAD_MS
-    tx.standing_orders.save(
+    tx.table(StandingOrderTable).save(
         StandingOrderRow(
             standing.standing_id,
             standing.owner.account_id,

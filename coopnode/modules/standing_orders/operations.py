@@ -16,7 +16,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import purchases, users
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder, StandingOrderOwner
 from coopnode.modules.standing_orders.rpc_schemas import (
@@ -28,6 +28,7 @@ from coopnode.modules.standing_orders.rpc_schemas import (
     StandingOrderList,
     StandingOrderView,
 )
+from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.limits import MAX_ORDER_LINES
@@ -81,7 +82,7 @@ def repeat_checkout(
 ) -> tuple[StandingOrderView, PostCommit]:
     """Repeat one of a user's checkouts, unless it already has a standing order. Raises NodeError."""
     standing = _build(tx, context, checkout_id, request, user_id)
-    if (row := tx.standing_orders.get(standing.standing_id)) is not None:  # such as a double click
+    if (row := tx.table(StandingOrderTable).get(standing.standing_id)) is not None:  # such as a double click
         return views.build_view(tx, context, models.decode_standing_order(row)), PostCommit()
     check_can_create(tx, standing.owner.account_id, request.interval_weeks)
     if request.prices and request.prices == views.build_view(tx, context, standing).prices:
@@ -93,9 +94,9 @@ def repeat_checkout(
 def check_can_create(tx: Transaction, account_id: int, interval_weeks: int) -> None:
     """Raise InvalidInputError if an account has too many standing orders, or the interval is not offered."""
     _check_interval(interval_weeks)
-    is_business = account_id == MEMBER.account_id or tx.companies.get(account_id) is not None
+    is_business = account_id == MEMBER.account_id or tx.table(CompanyTable).get(account_id) is not None
     limit = MAX_PER_BUSINESS if is_business else MAX_PER_ACCOUNT
-    if len(tx.standing_orders.list_by_account(account_id)) >= limit:
+    if len(tx.table(StandingOrderTable).list_by_account(account_id)) >= limit:
         raise InvalidInputError("You can have up to {limit} standing orders. End one first.", limit=limit)
 
 
@@ -124,7 +125,7 @@ def change_standing_order(
             _take_over(tx, standing, user_id)
             _set_limits(tx, context, standing, can_raise=True)
         case "end":
-            tx.standing_orders.delete(standing.standing_id)
+            tx.table(StandingOrderTable).delete(standing.standing_id)
         case _:
             raise InvalidInputError("This order action is not allowed.")
     if request.action != "end":
@@ -202,7 +203,7 @@ def _list_account_ids(tx: Transaction, user_id: int) -> list[int]:
 def _iter_manageable(tx: Transaction, user_id: int) -> Iterator[StandingOrder]:
     access = users.find_access(tx, user_id)
     for account_id in _list_account_ids(tx, user_id):
-        for standing in map(models.decode_standing_order, tx.standing_orders.list_by_account(account_id)):
+        for standing in map(models.decode_standing_order, tx.table(StandingOrderTable).list_by_account(account_id)):
             if standing.owner.user_id == user_id or (access and access.has_role(CompanyRole.ADMINISTRATOR)):
                 yield standing
 
@@ -216,7 +217,7 @@ def _require(tx: Transaction, prefix: str, user_id: int) -> StandingOrder:
 
 def _take_over(tx: Transaction, standing: StandingOrder, user_id: int) -> None:
     """Make a company's standing order the user's, so that nobody can spend under a colleague's limits."""
-    if tx.companies.get(standing.owner.account_id) is not None:
+    if tx.table(CompanyTable).get(standing.owner.account_id) is not None:
         users.require_access(tx, user_id, CompanyRole.REQUESTER)
         standing.owner = StandingOrderOwner(user_id, standing.owner.account_id)
 
@@ -233,7 +234,7 @@ def _find_owner(tx: Transaction, checkout_id: bytes, user_id: int) -> StandingOr
     if not user_id:
         if any(row.side == OrderSide.BUYER for row in tx.orders.list_by_cart(checkout_id)):
             return MEMBER
-    elif (purchase := tx.companies.get_purchase(checkout_id)) is not None:
+    elif (purchase := tx.table(CompanyTable).get_purchase(checkout_id)) is not None:
         if purchases.can_view(users.require_access(tx, user_id, CompanyRole.REQUESTER), purchase):
             return StandingOrderOwner(user_id, purchase.account_id)
     else:
@@ -252,7 +253,7 @@ def _build(
     owner = _find_owner(tx, checkout_id, user_id)
     drafts, customer, fields = _read_checkout(MessageBox(tx, context), checkout_id)
     cost_center = order_number = ""
-    if (purchase := tx.companies.get_purchase(checkout_id)) is not None:
+    if (purchase := tx.table(CompanyTable).get_purchase(checkout_id)) is not None:
         requested, cost_center = purchases.load_request(purchase), purchase.cost_center
         order_number, customer = (
             requested.purchase_order_number,

@@ -25,10 +25,10 @@ from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.companies import purchases, users
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder
-from coopnode.modules.standing_orders.tables import StandingOrderRow
+from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
@@ -64,7 +64,7 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
     Raises:
         NodeError: It cannot be ordered. The caller must roll back and call `pause_standing_order`.
     """
-    row, now_ms, post_commit = tx.standing_orders.get(standing_id), context.env.now_ms(), PostCommit()
+    row, now_ms, post_commit = tx.table(StandingOrderTable).get(standing_id), context.env.now_ms(), PostCommit()
     # Only a peer can tell this node that it runs on an old backup.
     is_ready = context.is_member and context.publisher.is_up_to_date and MessageBox(tx, context).can_auto_reply
     if row is None or row.wake_at_ms is None or not is_ready:
@@ -99,7 +99,7 @@ def pause_standing_order(
     tx: Transaction, context: NodeContext, standing_id: bytes, problem: Message
 ) -> tuple[None, PostCommit]:
     """Pause a standing order that cannot be ordered, and tell its owner why."""
-    if (row := tx.standing_orders.get(standing_id)) is not None:
+    if (row := tx.table(StandingOrderTable).get(standing_id)) is not None:
         standing = models.decode_standing_order(row)
         standing.is_paused, standing.order_at_ms, standing.problem = True, 0, problem
         models.save_standing_order(tx, context, standing)
@@ -108,20 +108,20 @@ def pause_standing_order(
 
 
 def _set_aside(tx: Transaction, context: NodeContext, standing_id: bytes, error: Exception) -> None:
-    row = tx.standing_orders.get(standing_id)
+    row = tx.table(StandingOrderTable).get(standing_id)
     if row is not None and set_aside(tx, STANDING_ORDER_JOB, standing_id.hex(), error, context.env.now_ms()):
-        tx.standing_orders.save(replace(row, wake_at_ms=None))
+        tx.table(StandingOrderTable).save(replace(row, wake_at_ms=None))
 
 
 def _find_set_aside(tx: Transaction, job: JobRow) -> StandingOrderRow | None:
     """Return the job's standing order, unless its owner has since changed, paused or ended it."""
-    row = tx.standing_orders.get(bytes.fromhex(job.key))
+    row = tx.table(StandingOrderTable).get(bytes.fromhex(job.key))
     return row if row and row.wake_at_ms is None and not models.decode_standing_order(row).is_paused else None
 
 
 def _retry(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
     if row := _find_set_aside(tx, job):
-        tx.standing_orders.save(replace(row, wake_at_ms=context.env.now_ms()))
+        tx.table(StandingOrderTable).save(replace(row, wake_at_ms=context.env.now_ms()))
     return PostCommit()
 
 
@@ -140,7 +140,7 @@ JOB_KINDS = (STANDING_ORDER_JOB,)
 
 def _check_owner(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
     owner = standing.owner
-    if tx.companies.get(owner.account_id) is not None:
+    if tx.table(CompanyTable).get(owner.account_id) is not None:
         access = users.find_access(tx, owner.user_id)
         if not (access and access.company.account_id == owner.account_id and access.has_role(CompanyRole.REQUESTER)):
             raise NodeError(
@@ -201,7 +201,7 @@ def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, wa
     customer, fields = msgspec.to_builtins(standing.customer), standing.request_fields
     if owner == MEMBER:
         return checkout.check_out(tx, context, token, drafts, customer, fields, seat=MEMBER_SEAT)[1]
-    if tx.companies.get(owner.account_id) is not None:
+    if tx.table(CompanyTable).get(owner.account_id) is not None:
         request = purchases.PurchaseRequest(
             drafts,
             standing.customer.shipping_address,

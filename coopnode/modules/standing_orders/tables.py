@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.module_table import ModuleTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,11 +23,8 @@ class StandingOrderRow:
     """JSON, which includes personal data."""
 
 
-class StandingOrderTable:
+class StandingOrderTable(ModuleTable):
     """Access to the `standing_orders` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def save(self, row: StandingOrderRow) -> None:
         """Insert or replace a standing order."""

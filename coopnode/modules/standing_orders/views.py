@@ -7,6 +7,7 @@ from datetime import date
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.core.context import NodeContext
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.standing_orders.models import MEMBER, StandingOrder
 from coopnode.modules.standing_orders.rpc_schemas import StandingItemView, StandingOrderView, StandingPartView
 from coopnode.sales.cart import estimate
@@ -20,7 +21,10 @@ from coopnode.storage import Transaction
 
 def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:
     """Return a standing order with what its next order would cost."""
-    day, company = standing.get_latest_due_date(context.env.now_ms()), tx.companies.get(standing.owner.account_id)
+    day, company = (
+        standing.get_latest_due_date(context.env.now_ms()),
+        tx.table(CompanyTable).get(standing.owner.account_id),
+    )
     company_id = None if company is None else company.customer_id
     customer_id = context.member_id if standing.owner == MEMBER else company_id
     parts = [_build_part(tx, context, standing, draft, day, customer_id) for draft in standing.drafts]

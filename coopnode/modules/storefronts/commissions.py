@@ -6,7 +6,7 @@ another node than the storefront's, the seller reports each change to the storef
 
 from __future__ import annotations
 
-from coopnode.modules.storefronts.tables import CommissionRow
+from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -24,10 +24,10 @@ def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
     """Store an order's commission if this member earns or owes it, and count it for this member's storefront."""
     referrer = (order.request or {}).get("referrer")
     if order.number and referrer is not None and referrer["member"] == mailbox.context.member_id:
-        mailbox.tx.storefronts.add_order(thread_id, referrer["storefront"], mailbox.context.env.now_ms())
+        mailbox.tx.table(StorefrontTable).add_order(thread_id, referrer["storefront"], mailbox.context.env.now_ms())
     commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
     if commission is not None and mailbox.context.member_id in (commission.seller, commission.curator):
-        mailbox.tx.storefronts.save_commission(commission)
+        mailbox.tx.table(StorefrontTable).save_commission(commission)
 
 
 def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -101,8 +101,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     latest, body = messages[-1], messages[-1].body
     if mailbox.tx.messages.list_thread(body["order"]) or mailbox.tx.messages.is_thread_deleted(body["order"]):
         return  # this node placed the order, and what both sides signed outranks the seller's report
-    mailbox.tx.storefronts.add_order(body["order"], body["storefront"], mailbox.context.env.now_ms())
-    mailbox.tx.storefronts.save_commission(
+    mailbox.tx.table(StorefrontTable).add_order(body["order"], body["storefront"], mailbox.context.env.now_ms())
+    mailbox.tx.table(StorefrontTable).save_commission(
         CommissionRow(
             latest.member_id,
             body["order"],

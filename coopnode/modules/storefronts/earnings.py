@@ -22,7 +22,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     MarkCommissionsPaid,
 )
 from coopnode.modules.storefronts.sections import resolve_member
-from coopnode.modules.storefronts.tables import CommissionRow
+from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.storage import Transaction
 
@@ -31,7 +31,7 @@ MAX_TIME_MS = 2**53
 
 def list_commissions(tx: Transaction, context: NodeContext, request: ListCommissions) -> CommissionList:
     """Return commissions earned and owed, by member, month and currency."""
-    commissions, catalog = tx.storefronts.list_commissions(), CatalogReader(tx, context)
+    commissions, catalog = tx.table(StorefrontTable).list_commissions(), CatalogReader(tx, context)
     earned = [row for row in commissions if row.curator == context.member_id]
     owed = [row for row in commissions if row.seller == context.member_id and row.curator != context.member_id]
     return CommissionList(
@@ -47,7 +47,7 @@ def mark_commissions_paid(
     if counterparty == own_member_id:
         raise InvalidInputError("You cannot owe a commission to yourself.")
     seller, curator = (own_member_id, counterparty) if request.owed else (counterparty, own_member_id)
-    order_count = tx.storefronts.mark_commissions_paid(seller, curator, MAX_TIME_MS)
+    order_count = tx.table(StorefrontTable).mark_commissions_paid(seller, curator, MAX_TIME_MS)
     if not order_count:
         raise NotFoundError("No commission is due between you and this member.")
     name = CatalogReader(tx, context).get_member_name(counterparty)

@@ -34,7 +34,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     RevokeLicense,
 )
 from coopnode.modules.storefronts.sections import resolve_member
-from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus
+from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
@@ -81,7 +81,7 @@ def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) 
     post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), omit_empty(record))])
     for row in _list_incoming_requests(tx, context):
         if row.curator in member_ids or not member_ids:
-            tx.storefronts.set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
+            tx.table(StorefrontTable).set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
     return GrantedLicense(get_publication_status(tx, context), name), post_commit
 
 
@@ -155,12 +155,12 @@ def reject_license_request(
 
 def _list_incoming_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
     """Return the storefront license requests that this member has received and not yet answered."""
-    rows = tx.storefronts.list_license_requests()
+    rows = tx.table(StorefrontTable).list_license_requests()
     return [row for row in rows if row.seller == context.member_id and row.status is LicenseRequestStatus.OPEN]
 
 
 def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:
-    return [row for row in tx.storefronts.list_license_requests() if row.curator == context.member_id]
+    return [row for row in tx.table(StorefrontTable).list_license_requests() if row.curator == context.member_id]
 
 
 def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
@@ -252,7 +252,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         LicenseRequestStatus.REJECTED if is_rejected else LicenseRequestStatus.OPEN,
         responses[-1].body["reason"] if is_rejected else "",
     )
-    if mailbox.tx.storefronts.save_license_request(request):
+    if mailbox.tx.table(StorefrontTable).save_license_request(request):
         _notify(mailbox, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
 
 

@@ -16,6 +16,7 @@ from aiohttp.typedefs import Middleware
 
 from coopnode.core import own_records
 from coopnode.core.supervision import idle
+from coopnode.modules.storefronts.tables import StorefrontTable
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.durations import DAY_MS
@@ -94,7 +95,9 @@ class StorefrontTraffic:
             existing = own_records.get_own_records(tx, self._node.context, STOREFRONT)
             for (key, day, is_embed), count in counts.items():
                 if key.encode(errors="replace") in existing:
-                    tx.storefronts.add_views(key, day, visits=count * (not is_embed), embed_views=count * is_embed)
+                    tx.table(StorefrontTable).add_views(
+                        key, day, visits=count * (not is_embed), embed_views=count * is_embed
+                    )
 
         with suppress(StorageError):  # statistics are not worth an error on a full disk
             await self._node.write(save)

@@ -33,6 +33,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontView,
 )
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
+from coopnode.modules.storefronts.tables import StorefrontTable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.durations import DAY_MS
@@ -124,14 +125,14 @@ def _list_months(tx: Transaction, context: NodeContext, key: str) -> list[Storef
     def get_month(at_ms: int) -> StorefrontMonth:
         return months.setdefault(to_month(at_ms), StorefrontMonth(to_month(at_ms)))
 
-    for day, visits, embed_views in tx.storefronts.list_views(key):
+    for day, visits, embed_views in tx.table(StorefrontTable).list_views(key):
         get_month(day * DAY_MS).visits += visits
         get_month(day * DAY_MS).embed_views += embed_views
-    order_times = tx.storefronts.list_order_times(key)
+    order_times = tx.table(StorefrontTable).list_order_times(key)
     for at_ms in order_times.values():
         get_month(at_ms).orders += 1
     earnings: Counter[tuple[int, str]] = Counter()
-    for row in tx.storefronts.list_commissions():
+    for row in tx.table(StorefrontTable).list_commissions():
         if row.curator == context.member_id and row.thread_id in order_times:
             earnings[to_month(order_times[row.thread_id]), row.currency] += row.amount_minor
     for (month, currency), amount_minor in sorted(earnings.items()):

@@ -5,9 +5,10 @@ Commission amounts can be rebuilt from the orders' messages. Payments and licens
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import dataclass, replace
 from enum import StrEnum
+
+from coopnode.storage.module_table import ModuleTable
 
 _COMMISSION_COLUMNS = (
     "seller, thread, curator, storefront, number, currency, amount_minor, is_due, at_ms, paid_minor, on_statement"
@@ -60,11 +61,8 @@ class LicenseRequestRow:
     rejection_reason: str = ""
 
 
-class StorefrontTable:
+class StorefrontTable(ModuleTable):
     """Access to the tables of commissions, storefront statistics and license requests."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     # Commissions
 

@@ -1,1 +1,12 @@
-"""x"""
+"""Accept cards and wallets through your own Stripe account."""
+
+from coopnode.common.features import Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Card payments"),
+    description=Message("Accept cards and wallets through your own Stripe account."),
+    is_opt_in=True,
+    jobs={"jobs": ["stripe"]},
+)

@@ -1,1 +1,25 @@
-"""Trade accounts: applications, payment terms, credit limits, prepaid credit and monthly invoices."""
+"""Agree on payment terms, credit limits and contract prices with business customers and suppliers."""
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Trade accounts"),
+    description=Message(
+        "Agree on payment terms, credit limits and contract prices with business customers and suppliers."
+    ),
+    operations={"operations": ["customer", "supplier"], "price_lists.operations": ["price_list"]},
+    commands={
+        "customer": Command("cli:customer", "Selling", "Manage business customers: terms, credit and balances."),
+        "price-list": Command("price_lists.cli:price_list", "Selling", "Manage confidential contract prices."),
+        "supplier": Command("cli:supplier", "Buying", "Apply for trade accounts and see what you owe."),
+    },
+    messages={"price_lists.delivery": ["price_list"], "handlers": ["trade_account"]},
+    admin_routes={"admin": ["/admin/customers", "/admin/suppliers"], "price_lists.admin": ["/admin/price-lists"]},
+    menu=[
+        MenuEntry("orders", Message("Customers"), "/admin/customers", "invoices:read"),
+        MenuEntry("products", Message("Price lists"), "/admin/price-lists", "customer_prices:read"),
+        MenuEntry("purchasing", Message("Suppliers"), "/admin/suppliers", "purchasing:read"),
+    ],
+)

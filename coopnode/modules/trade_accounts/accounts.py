@@ -12,10 +12,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.features import get_modules
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies.company_keys import load_company_seed, load_transfer_seed
-from coopnode.modules.companies.tables import CompanyRow
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.companies.tables import CompanyRow, CompanyTable
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
@@ -30,7 +31,9 @@ from coopnode.protocol.orders.trade_accounts import (
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
-ACCOUNT_HOOKS: list[Callable[[MessageBox, TradeAccountRow, TradeAccountRow | None], None]] = []
+ACCOUNT_HOOKS: list[Callable[[MessageBox, TradeAccountRow, TradeAccountRow | None], None]] = [
+    lambda *args: get_modules()["trade_accounts"].load("price_lists.delivery:handle_account_change")(*args)
+]
 """Called on the seller's node with an account and its previous state, after its terms or its home node have changed."""
 DECLINED_RETENTION_DAYS = 90
 OPTIONAL_TERMS = ("exemption_reason", "monthly_invoice", "price_list", "vat_id_verified")
@@ -61,7 +64,7 @@ def load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCreden
 def find_order_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
     """Return the buyer's account with the seller, whatever its status. None unless the order is from its home node."""
     customer_id, seller = loading.get_customer_id(mailbox, order), get_party_member_id(order.seller)
-    account = None if customer_id is None else mailbox.tx.trade_accounts.get(seller, customer_id)
+    account = None if customer_id is None else mailbox.tx.table(TradeAccountTable).get(seller, customer_id)
     return account if account is not None and account.home == get_party_member_id(order.buyer) else None
 
 
@@ -73,14 +76,16 @@ def find_approved_account(mailbox: MessageBox, order: OrderState) -> TradeAccoun
 
 def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:
     """Return whether a customer is this node's member or one of its companies."""
-    return customer_id == mailbox.context.member_id or mailbox.tx.companies.find(customer_id) is not None
+    return customer_id == mailbox.context.member_id or mailbox.tx.table(CompanyTable).find(customer_id) is not None
 
 
 def send_application(
     mailbox: MessageBox, seller: bytes, details: Mapping[str, Any], company: CompanyCredentials | None = None
 ) -> bool:
     """Apply to a seller for a company, or for this node's member. Returns False if an account exists or is pending."""
-    account = mailbox.tx.trade_accounts.get(seller, company.customer_id if company else mailbox.context.member_id)
+    account = mailbox.tx.table(TradeAccountTable).get(
+        seller, company.customer_id if company else mailbox.context.member_id
+    )
     if account is not None and account.status != AccountStatus.DECLINED:
         return False
     previous = 0 if account is None else max(account.application_revision, account.answered_revision)
@@ -156,7 +161,7 @@ def erase_account(tx: Transaction, account: TradeAccountRow) -> None:
     """Delete an account and the messages that hold its personal data."""
     for thread_id in filter(None, (account.application_thread, account.terms_thread, account.statement_thread)):
         tx.messages.delete_thread(thread_id)
-    tx.trade_accounts.delete(account.seller, account.customer_id)
+    tx.table(TradeAccountTable).delete(account.seller, account.customer_id)
 
 
 def _start_body(

@@ -13,6 +13,7 @@ from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import views
 from coopnode.modules.trade_accounts.operations import DEFAULT_PAYMENT_DAYS
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
     ApplyToSuppliers,
@@ -60,7 +61,9 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         stored = {} if "payment_days" in form else _to_form_values(customer, node.context.config.currency)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            price_lists = [(row.name, row.name) for row in tx.price_lists.list_by_seller(node.context.member_id)]
+            price_lists = [
+                (row.name, row.name) for row in tx.table(PriceListTable).list_by_seller(node.context.member_id)
+            ]
             return {"customer": customer, "price_lists": price_lists, "form": {**stored, **form}, "errors": errors}
 
         return await admin.render_page(request, "admin/customer.html", build, status=400 if errors else 200)

@@ -13,7 +13,7 @@ from typing import Any
 
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts import accounts
-from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeOrderRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable, TradeOrderRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -33,7 +33,7 @@ _STATEMENT_FIELDS = ("balance_minor", "prepaid_minor", "invoices")
 
 def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Bring a sale's share of its customer's balance up to date. A new order is on hold until `grant_credit`."""
-    table = mailbox.tx.trade_accounts
+    table = mailbox.tx.table(TradeAccountTable)
     previous, is_on_account = table.get_order(thread_id), payment_status.is_on_account(order)
     customer_id = None if previous is None else previous.customer_id
     if customer_id is None and is_on_account:
@@ -66,27 +66,29 @@ def index_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
 def grant_credit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """Reserve credit for a placed order, and return False if it has to stay on hold."""
     tx = mailbox.tx
-    row = tx.trade_accounts.get_order(thread_id)
+    row = tx.table(TradeAccountTable).get_order(thread_id)
     if row is None or not row.is_held:
         return True
     account = accounts.find_order_account(mailbox, order)
     if account is None or account.currency != order.currency or row.balance_minor > get_available_minor(tx, account):
         return False
-    tx.trade_accounts.save_order(row._replace(is_held=0))
+    tx.table(TradeAccountTable).save_order(row._replace(is_held=0))
     return True
 
 
 def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> Json | None:
     """Return the event that pays an accepted order from prepaid credit, or returns credit that it no longer needs."""
-    row = tx.trade_accounts.get_order(thread_id)
-    account = None if row is None else tx.trade_accounts.get(get_party_member_id(order.seller), row.customer_id)
+    row = tx.table(TradeAccountTable).get_order(thread_id)
+    account = (
+        None if row is None else tx.table(TradeAccountTable).get(get_party_member_id(order.seller), row.customer_id)
+    )
     if row is None or account is None or not order.number:
         return None
     if account.currency != order.currency or account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         return None  # what is due back is then refunded like any payment
     if row.balance_minor > 0:
         kind = OrderEventKind.CONFIRM_PAYMENT
-        amount_minor = min(row.balance_minor, tx.trade_accounts.get_prepaid_minor(row.customer_id))
+        amount_minor = min(row.balance_minor, tx.table(TradeAccountTable).get_prepaid_minor(row.customer_id))
     else:
         kind, amount_minor = OrderEventKind.REFUND, min(-row.balance_minor, row.prepaid_minor)
     if amount_minor <= 0:
@@ -102,7 +104,7 @@ def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) ->
 
 def report_order(mailbox: MessageBox, thread_id: bytes) -> None:
     """Follow up on a sale that may have changed its customer's balance."""
-    table = mailbox.tx.trade_accounts
+    table = mailbox.tx.table(TradeAccountTable)
     row = table.get_order(thread_id)
     account = None if row is None else table.get(mailbox.context.member_id, row.customer_id)
     if account is not None and send_statement(mailbox, account):
@@ -129,7 +131,7 @@ def compute_available_minor(account: TradeAccountRow, statement: Mapping[str, An
 
 def build_statement(tx: Transaction, customer_id: bytes) -> Json:
     """Return the fields of a `statement` message for one of this member's customers."""
-    orders = [row for row in tx.trade_accounts.list_open_orders(customer_id) if not row.is_held]
+    orders = [row for row in tx.table(TradeAccountTable).list_open_orders(customer_id) if not row.is_held]
     invoices: Counter[tuple[int, str]] = Counter()
     for row in orders:
         for number, due_ms, amount_minor in json.loads(row.invoices):
@@ -137,7 +139,7 @@ def build_statement(tx: Transaction, customer_id: bytes) -> Json:
     rows = [[number, due_ms, min(minor, MAX_PRICE_MINOR)] for (due_ms, number), minor in sorted(invoices.items())]
     return {
         "balance_minor": min(sum(row.balance_minor for row in orders), MAX_PRICE_MINOR),
-        "prepaid_minor": tx.trade_accounts.get_prepaid_minor(customer_id),
+        "prepaid_minor": tx.table(TradeAccountTable).get_prepaid_minor(customer_id),
         "invoices": rows[:MAX_OPEN_INVOICES],
     }
 
@@ -158,21 +160,21 @@ def save_statement(tx: Transaction, account: TradeAccountRow, body: Mapping[str,
     if account.statement_thread:
         tx.messages.delete_thread(account.statement_thread)
     statement = json.dumps({name: body[name] for name in _STATEMENT_FIELDS})
-    tx.trade_accounts.save(
+    tx.table(TradeAccountTable).save(
         account._replace(statement=statement, statement_revision=body["revision"], statement_thread=thread_id)
     )
 
 
 def _wake_orders(mailbox: MessageBox, account: TradeAccountRow) -> None:
     """Handle again, oldest first, the orders that may now get credit or be paid from prepaid credit."""
-    table = mailbox.tx.trade_accounts
+    table = mailbox.tx.table(TradeAccountTable)
     for row in table.list_open_orders(account.customer_id):
         if row.is_held or table.get_prepaid_minor(account.customer_id) > 0:
             mailbox.dispatch(ORDER_MESSAGE_KIND, row.thread_id)
 
 
 def _get_next_position(mailbox: MessageBox, customer_id: bytes) -> int:
-    latest = mailbox.tx.trade_accounts.list_open_orders(customer_id)[-1:]
+    latest = mailbox.tx.table(TradeAccountTable).list_open_orders(customer_id)[-1:]
     return max([mailbox.context.env.now_ms(), *(row.created_at_ms + 1 for row in latest)])
 
 

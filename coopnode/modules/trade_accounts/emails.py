@@ -6,6 +6,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import Message, _
 from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.notifications import SELLER_SCOPE, TradeEvent, describe_for_customer
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.storage import Transaction
@@ -24,7 +25,7 @@ def build_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
     """Build the notification for the operator. Returns None if the account has been erased."""
-    account = tx.trade_accounts.get(notice.thread_id[:MEMBER_ID_BYTES], notice.thread_id[MEMBER_ID_BYTES:])
+    account = tx.table(TradeAccountTable).get(notice.thread_id[:MEMBER_ID_BYTES], notice.thread_id[MEMBER_ID_BYTES:])
     if account is None:
         return None
     event, membership = TradeEvent(notice.event_kind), context.require_membership()

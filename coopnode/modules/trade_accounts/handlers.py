@@ -8,7 +8,7 @@ from typing import Any
 
 from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
-from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow
+from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -25,7 +25,11 @@ MAX_PENDING_PER_NODE = 200
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     trade_accounts.verify_company_signature(message, mailbox.context.require_membership().origin_id)
-    table, (seller, home), body = mailbox.tx.trade_accounts, trade_accounts.get_seller_and_home(message), message.body
+    table, (seller, home), body = (
+        mailbox.tx.table(TradeAccountTable),
+        trade_accounts.get_seller_and_home(message),
+        message.body,
+    )
     is_unknown_move = body["type"] == TradeMessageType.MOVE and table.get(seller, body["customer"]) is None
     is_new = is_unknown_move or body["type"] == TradeMessageType.APPLICATION
     if is_new and table.count_pending(seller, home) >= MAX_PENDING_PER_NODE:
@@ -41,7 +45,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if is_seller and not mailbox.can_auto_reply and body["type"] in CUSTOMER_TYPES and home != seller:
         mailbox.tx.messages.set_timer(thread_id, TRADE_ACCOUNT, 0)  # a move needs an answer
         return
-    previous = mailbox.tx.trade_accounts.get(seller, body["customer"])
+    previous = mailbox.tx.table(TradeAccountTable).get(seller, body["customer"])
     account = previous or TradeAccountRow(seller, body["customer"], home, updated_at_ms=mailbox.context.env.now_ms())
     if body["type"] in (TradeMessageType.APPLICATION, TradeMessageType.MOVE):
         _apply_customer_message(mailbox, message, account, previous)
@@ -58,7 +62,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _apply_statement(mailbox, message, account)
     elif is_seller:
         fields = (body["revision"], body["amount_minor"], body["currency"], body.get("reference", ""))
-        mailbox.tx.trade_accounts.add_credit(CreditEntryRow(thread_id, account.customer_id, *fields))
+        mailbox.tx.table(TradeAccountTable).add_credit(CreditEntryRow(thread_id, account.customer_id, *fields))
         balances.review_account(mailbox, account)
 
 
@@ -108,7 +112,7 @@ def _apply_customer_message(
             application_thread=message.thread_id,  # so that the message is erased with the account
         )
         needs_terms = True
-    tx.trade_accounts.save(account)
+    tx.table(TradeAccountTable).save(account)
     if is_seller and needs_terms and account.status != AccountStatus.PENDING:
         accounts.send_terms(mailbox, account)
         balances.send_statement(mailbox, account, is_forced=True)
@@ -150,7 +154,7 @@ def _apply_terms(
         terms_thread=message.thread_id,
         updated_at_ms=mailbox.context.env.now_ms(),
     )
-    mailbox.tx.trade_accounts.save(account)
+    mailbox.tx.table(TradeAccountTable).save(account)
     if has_changed and not is_reopened:
         is_same_status = previous is not None and previous.status == account.status
         notify_customer(mailbox, account, TradeEvent.CHANGED if is_same_status else TradeEvent(account.status))
@@ -189,7 +193,7 @@ def _reject_value(_: object) -> None:
 def _run_tasks(mailbox: MessageBox) -> None:
     """Erase declined and unanswered applications, and issue the monthly invoices that are due."""
     before_ms = mailbox.context.env.now_ms() - accounts.DECLINED_RETENTION_DAYS * DAY_MS
-    for account in mailbox.tx.trade_accounts.list_unapproved(before_ms):
+    for account in mailbox.tx.table(TradeAccountTable).list_unapproved(before_ms):
         accounts.erase_account(mailbox.tx, account)
     monthly_invoices.issue_due_invoices(mailbox)
 

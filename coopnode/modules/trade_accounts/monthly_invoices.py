@@ -16,6 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -61,7 +62,9 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
     month_ms = int(datetime(now.year, now.month, 1, tzinfo=UTC).timestamp()) * 1_000
     if not mailbox.can_auto_reply or not context.publisher.is_up_to_date:
         return
-    for customer_id in dict.fromkeys(row.customer_id for row in tx.trade_accounts.list_uninvoiced_orders(month_ms)):
+    for customer_id in dict.fromkeys(
+        row.customer_id for row in tx.table(TradeAccountTable).list_uninvoiced_orders(month_ms)
+    ):
         key = f"{_FAILED_KEY} {customer_id.hex()}"
         if tx.meta.get_int(key) == now_ms // DAY_MS:
             continue
@@ -69,7 +72,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
             if problems := issue_invoices(mailbox, customer_id, month_ms).problems:
                 log.warning("A monthly invoice is incomplete: %s", problems[0])
                 tx.meta.set_int(key, now_ms // DAY_MS)
-                if (account := tx.trade_accounts.get(context.member_id, customer_id)) is not None:
+                if (account := tx.table(TradeAccountTable).get(context.member_id, customer_id)) is not None:
                     notify_seller(mailbox, account, TradeEvent.INVOICE_FAILED)
             return
 
@@ -77,7 +80,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
 def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRun:
     """Invoice a customer's shipped goods. Orders that cannot share a document get separate invoices."""
     run, groups = InvoiceRun(), defaultdict[Hashable, list[_Part]](list)
-    for row in mailbox.tx.trade_accounts.list_uninvoiced_orders(shipped_before_ms):
+    for row in mailbox.tx.table(TradeAccountTable).list_uninvoiced_orders(shipped_before_ms):
         if row.customer_id != customer_id:
             continue
         try:

@@ -12,9 +12,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.companies.notifications import notify_administrators
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.trade_accounts import accounts, balances
 from coopnode.modules.trade_accounts.notifications import SUPPLIERS_PATH, TradeEvent, notify_seller
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
@@ -84,7 +85,7 @@ def apply_home(mailbox: MessageBox, message: DirectMessage, account: TradeAccoun
 
 def report_import(mailbox: MessageBox, message: DirectMessage) -> None:
     """Tell the administrators of a company on this node that a current export was imported on another."""
-    tx, company = mailbox.tx, mailbox.tx.companies.find(message.body["customer"])
+    tx, company = mailbox.tx, mailbox.tx.table(CompanyTable).find(message.body["customer"])
     if company is not None and company.transfer_key == message.body["transfer_key"]:
         text = Message(
             "An export of your company account was imported on the site of {name}. If you did not intend to move "
@@ -105,8 +106,8 @@ def _send_home(mailbox: MessageBox, account: TradeAccountRow, node: bytes) -> No
 def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow) -> None:
     """Store an account, and notify the seller and the company of a requested or completed move."""
     tx, context = mailbox.tx, mailbox.context
-    known = tx.trade_accounts.list_by_customer(account.customer_id)
-    tx.trade_accounts.save(account)
+    known = tx.table(TradeAccountTable).list_by_customer(account.customer_id)
+    tx.table(TradeAccountTable).save(account)
     if account.home == previous.home and account.candidate not in (b"", previous.candidate):
         event, node, is_reported = (
             TradeEvent.MOVE_REQUESTED,
@@ -118,7 +119,7 @@ def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAcc
     else:
         return
     notify_seller(mailbox, account, event)
-    company = tx.companies.find(account.customer_id)
+    company = tx.table(CompanyTable).find(account.customer_id)
     if company is not None and account.home == context.member_id and company.transfer_key != account.transfer_key:
         with suppress(NodeError):  # the key was replaced while the seller did not yet listen to this node
             accounts.announce_move(mailbox, account.seller, accounts.load_credentials(context, company))

@@ -7,7 +7,7 @@ from enum import StrEnum
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import Message, _
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests import emails
@@ -58,11 +58,11 @@ def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeE
     tx, context = mailbox.tx, mailbox.context
     if account.customer_id == context.member_id:
         _notify_operator(mailbox, account, CUSTOMER_SCOPE, event)
-    company = tx.companies.find(account.customer_id)
+    company = tx.table(CompanyTable).find(account.customer_id)
     if company is None or account.home != context.member_id or not context.config.smtp_server:
         return
     subject = describe_for_customer(event, CatalogReader(tx, context).get_member_name(account.seller))
-    for user in tx.companies.list_users(company.account_id):
+    for user in tx.table(CompanyTable).list_users(company.account_id):
         if user.user_id is not None and user.roles & _COMPANY_ROLES:
             with i18n.use_locale(user.language):
                 texts = subject.translate(), f"{subject.translate()} " + _("See your suppliers, terms and balances:")

@@ -17,6 +17,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
     ApplyToSuppliers,
@@ -30,7 +31,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     SetCustomerTerms,
     TradeAccountList,
 )
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError
@@ -52,7 +53,7 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
     if request.status not in ("", OVERDUE, *AccountStatus):
         choices = ", ".join([*AccountStatus, OVERDUE])
         raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=choices)
-    rows = tx.trade_accounts.list_by_seller(context.member_id)
+    rows = tx.table(TradeAccountTable).list_by_seller(context.member_id)
     # A company that announced a move without having an account is declined automatically, and has no name.
     named = (row for row in rows if row.application_revision or row.status != AccountStatus.DECLINED)
     listed = views.build_account_list(tx, context, named)
@@ -88,7 +89,7 @@ def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) 
     currency = (request.currency or account.currency or context.config.currency).upper()
     if not i18n.is_current_currency(currency):
         raise InvalidInputError("'{currency}' is not an ISO 4217 currency code.", currency=truncate_input(currency))
-    table = tx.trade_accounts
+    table = tx.table(TradeAccountTable)
     if (status == AccountStatus.DECLINED or account.currency not in ("", currency)) and (
         table.list_open_orders(account.customer_id) or table.get_prepaid_minor(account.customer_id)
     ):
@@ -122,7 +123,7 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustom
         limit = request.credit_limit.strip() or "0"
         changes["credit_limit_minor"] = _parse_amount(limit, account.currency, "credit_limit")
     list_name = changes.get("price_list", "")
-    if list_name not in ("", account.price_list) and tx.price_lists.get(account.seller, list_name) is None:
+    if list_name not in ("", account.price_list) and tx.table(PriceListTable).get(account.seller, list_name) is None:
         error = InvalidInputError("There is no price list named '{name}'.", name=truncate_input(list_name))
         raise error.for_field("price_list")
     return account._replace(**changes)
@@ -147,10 +148,10 @@ def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
     if account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         raise InvalidInputError("Approve or decline the application first.")
-    if request.expected_count not in (None, len(tx.trade_accounts.list_credits(account.customer_id))):
+    if request.expected_count not in (None, len(tx.table(TradeAccountTable).list_credits(account.customer_id))):
         raise InvalidInputError("The prepaid credit has changed since you viewed it. Review it and try again.")
     amount_minor = _parse_amount(request.amount, account.currency, "amount")
-    prepaid_minor = tx.trade_accounts.get_prepaid_minor(account.customer_id)
+    prepaid_minor = tx.table(TradeAccountTable).get_prepaid_minor(account.customer_id)
     if not amount_minor:
         raise InvalidInputError("Enter an amount above zero.").for_field("amount")
     if request.is_repayment and amount_minor > prepaid_minor:
@@ -159,7 +160,7 @@ def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit)
     fields = {"amount_minor": -amount_minor if request.is_repayment else amount_minor, "currency": account.currency}
     if reference := " ".join(request.reference.split()):
         fields["reference"] = reference
-    latest = tx.trade_accounts.list_credits(account.customer_id)[-1:]
+    latest = tx.table(TradeAccountTable).list_credits(account.customer_id)[-1:]
     accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
     return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
 
@@ -180,7 +181,7 @@ def issue_invoice(
 
 def list_suppliers(tx: Transaction, context: NodeContext, _: ListSuppliers) -> TradeAccountList:
     """Return this member's accounts with other members."""
-    return views.build_account_list(tx, context, tx.trade_accounts.list_by_customer(context.member_id))
+    return views.build_account_list(tx, context, tx.table(TradeAccountTable).list_by_customer(context.member_id))
 
 
 def apply_as_member(
@@ -220,7 +221,7 @@ def apply_to_sellers(
 def find_customer(tx: Transaction, context: NodeContext, text: str) -> TradeAccountRow:
     """Find a customer by name or by the start of their ID. Raises NotFoundError, InvalidInputError."""
     wanted, catalog = text.strip().casefold(), CatalogReader(tx, context)
-    rows = tx.trade_accounts.list_by_seller(context.member_id)
+    rows = tx.table(TradeAccountTable).list_by_seller(context.member_id)
     is_id = len(wanted) >= member_names.MIN_ID_PREFIX_LENGTH
     matches = [row for row in rows if is_id and row.customer_id.hex().startswith(wanted)]
     # A company chooses its own name and key, so it must not get what is meant for a member or another customer.
@@ -247,7 +248,7 @@ def _start_member_account(tx: Transaction, context: NodeContext, text: str, erro
         raise error from None
     if member_id == context.member_id:
         raise InvalidInputError("You cannot buy from yourself.")
-    return tx.trade_accounts.get(context.member_id, member_id) or TradeAccountRow(
+    return tx.table(TradeAccountTable).get(context.member_id, member_id) or TradeAccountRow(
         context.member_id, member_id, member_id
     )
 

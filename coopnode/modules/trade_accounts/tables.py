@@ -6,8 +6,9 @@ Everything here can be rebuilt from direct messages.
 
 from __future__ import annotations
 
-import sqlite3
 from typing import NamedTuple
+
+from coopnode.storage.module_table import ModuleTable
 
 _MEMBER_ID_BYTES = 20
 
@@ -95,11 +96,8 @@ class CreditEntryRow(NamedTuple):
     reference: str
 
 
-class TradeAccountTable:
+class TradeAccountTable(ModuleTable):
     """Access to the `trade_accounts`, `trade_orders`, `trade_credits` and `collective_invoice_orders` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def save(self, account: TradeAccountRow) -> None:
         """Insert or replace an account."""

@@ -23,7 +23,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     TradeAccountView,
     TradeTerms,
 )
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.schemas import PostalAddress
@@ -61,7 +61,7 @@ def build_account_view(catalog: CatalogReader, account: TradeAccountRow, now_ms:
 
 def count_tasks(tx: Transaction, context: NodeContext) -> tuple[int, int]:
     """Return how many applications await this member's decision, and how many customers have overdue invoices."""
-    rows, now_ms = tx.trade_accounts.list_by_seller(context.member_id), context.env.now_ms()
+    rows, now_ms = tx.table(TradeAccountTable).list_by_seller(context.member_id), context.env.now_ms()
     return (
         sum(row.status == AccountStatus.PENDING for row in rows),
         sum(_sum_overdue_minor(json.loads(row.statement), now_ms) > 0 for row in rows),
@@ -97,7 +97,7 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
         for name, value in details.get("billing_address", {}).items()
         if name in PostalAddress.__struct_fields__
     }
-    for row in tx.trade_accounts.list_unfinished_orders(account.customer_id):
+    for row in tx.table(TradeAccountTable).list_unfinished_orders(account.customer_id):
         if (order := tx.orders.get(row.thread_id, OrderSide.SELLER.value)) is not None:
             balance = PriceSchema.from_minor(row.balance_minor, order.currency)
             flags = bool(row.is_held), row.uninvoiced_since_ms is not None
@@ -111,7 +111,7 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
         orders=orders,
         credits=[
             CreditEntry(entry.at_ms, PriceSchema.from_minor(entry.amount_minor, entry.currency), entry.reference)
-            for entry in tx.trade_accounts.list_credits(account.customer_id)
+            for entry in tx.table(TradeAccountTable).list_credits(account.customer_id)
         ],
     )
 

@@ -56,7 +56,6 @@ class NodeBuilder:
         self.draft = draft or SetupDraft(f"setup_{env.random_bytes(6).hex()}", env.random_bytes(20).hex())
         if not self._staging.exists():
             self.draft.sheet = None
-        registry.register_message_handlers()
 
     def save_draft(self) -> None:
         """Save the wizard's progress."""

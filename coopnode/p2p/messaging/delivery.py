@@ -12,20 +12,20 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
-from coopnode.core import own_records
+from coopnode.common.features import Module, get_index, get_modules
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import set_aside
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import contain_errors, idle, waiting
+from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
+from coopnode.p2p.messaging.handlers import get_message_owner, load_message_handler
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.p2p.messaging.send_receive import INBOX_JOB, DeliveryResult, MessageBox
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
-from coopnode.protocol.catalog.records import GROUP_BUY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
@@ -311,11 +311,15 @@ def run_message_maintenance(
     mailbox = MessageBox(tx, context)
     if check_recovery_requests:
         mailbox.post_commit.merge(recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx)))
-    # Group buys are the only work of the handlers that leaves no row in a feature's table.
-    if MESSAGE_HANDLERS.is_loaded or tx.meta.has_feature_data() or own_records.get_own_records(tx, context, GROUP_BUY):
-        for kind, handler in MESSAGE_HANDLERS.load().items():
+    for kind in get_index("messages"):
+        owner = get_message_owner(kind)
+        if tx.modules.was_used(owner) or (not isinstance(owner, Module) and tx.meta.has_feature_data()):
             with mailbox.isolate(kind):
-                handler.process_pending(mailbox)
+                load_message_handler(kind).process_pending(mailbox)
+    for name, module in get_modules().items():
+        if tx.modules.was_used(module):
+            with mailbox.isolate(name):
+                run_module_maintenance(mailbox, module)
     mailbox.run_timers()
     return mailbox.post_commit
 

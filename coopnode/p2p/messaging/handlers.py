@@ -1,4 +1,4 @@
-"""The registry of direct message handlers.
+"""Direct message handlers, which features list in their manifests.
 
 Handlers are idempotent: each looks at the whole thread (a conversation, such as one order) and does what its current
 state requires, so an extra call after a crash or a duplicate is harmless.
@@ -10,6 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from coopnode.common.features import Manifest, get_index
+from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage
 
 if TYPE_CHECKING:
@@ -35,24 +37,14 @@ class MessageHandler:
     """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""
 
 
-class HandlerRegistry:
-    """The handlers of all features, which are imported when the node first has a message to handle."""
-
-    def __init__(self) -> None:
-        self.loader: Callable[[], dict[str, MessageHandler]] | None = None
-        """Imports the features. Set by `node.registry`, because they are in higher layers."""
-        self._handlers: dict[str, MessageHandler] | None = None
-
-    @property
-    def is_loaded(self) -> bool:
-        """Whether the features have been imported."""
-        return self._handlers is not None
-
-    def load(self) -> dict[str, MessageHandler]:
-        """Return the handlers by message kind."""
-        if self._handlers is None and self.loader is not None:
-            self._handlers = self.loader()
-        return self._handlers or {}
+def get_message_owner(kind: str) -> Manifest:
+    """Return the feature that handles a kind of message. Raises ProtocolError if none is installed."""
+    if kind not in get_index("messages"):
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown message kind '{kind}'")
+    return get_index("messages")[kind][0][0]
 
 
-MESSAGE_HANDLERS = HandlerRegistry()
+def load_message_handler(kind: str) -> MessageHandler:
+    """Import and return the handler for a kind of message. Raises ProtocolError if none is installed."""
+    handler: MessageHandler = get_message_owner(kind).import_file(get_index("messages")[kind][0][1]).HANDLERS[kind]
+    return handler

@@ -17,15 +17,17 @@ from functools import lru_cache
 from typing import Any
 
 from coopnode.common.errors import NodeError
+from coopnode.common.features import get_modules
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
+from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.messaging import keys, receipts, recovery
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
+from coopnode.p2p.messaging.handlers import get_message_owner, load_message_handler
 from coopnode.p2p.messaging.relay import MessageRelay
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes, messages
@@ -152,7 +154,7 @@ class MessageBox:
             seed=context.keys.signing_seed,
             private=private_data,
         )
-        MESSAGE_HANDLERS.load()[kind].validate(message, thread.first_message)
+        load_message_handler(kind).validate(message, thread.first_message)
         messages.check_thread_id(message)
         self._store_message(message, private_data, context.env.now_ms())
         self._enqueue(message)
@@ -203,7 +205,8 @@ class MessageBox:
         try:
             while self._pending_threads:
                 kind, thread_id = self._pending_threads.pop(0)
-                MESSAGE_HANDLERS.load()[kind].handle_thread(self, thread_id)
+                self.tx.modules.enable(get_message_owner(kind))
+                load_message_handler(kind).handle_thread(self, thread_id)
         finally:
             self._is_processing = False
             self._pending_threads.clear()
@@ -272,9 +275,7 @@ class MessageBox:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "a message must be sent by its author or returned to them")
         if context.member_id not in map(messages.get_party_member_id, message.parties):
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "this member is not a party to the message")
-        handler = MESSAGE_HANDLERS.load().get(message.kind)
-        if handler is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown message kind '{message.kind}'")
+        handler = load_message_handler(message.kind)
         identity = membership.get_identity(message.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is unknown")
@@ -361,7 +362,7 @@ class MessageBox:
             )
         message = messages.decode_direct_message(stored.data)
         self.tx.messages.delete(own_message_id)
-        if MESSAGE_HANDLERS.load()[message.kind].should_resend(message):
+        if load_message_handler(message.kind).should_resend(message):
             self._displaced.append((message, messages.decode_private_part(message, stored.private)))
 
     def _resend_displaced(self) -> None:
@@ -430,8 +431,10 @@ def require_can_send(context: NodeContext) -> None:
 
 def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
     mailbox, (kind, thread, *_) = MessageBox(tx, context), f"{job.key} ".split(" ")
-    if not thread:
-        MESSAGE_HANDLERS.load()[kind].process_pending(mailbox)
+    if not thread and kind in get_modules():
+        run_module_maintenance(mailbox, get_modules()[kind])
+    elif not thread:
+        load_message_handler(kind).process_pending(mailbox)
     elif not tx.messages.is_thread_deleted(bytes.fromhex(thread)):
         mailbox.dispatch(kind, bytes.fromhex(thread))
     return mailbox.post_commit

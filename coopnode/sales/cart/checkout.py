@@ -23,7 +23,7 @@ from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import company_keys
-from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
@@ -121,7 +121,7 @@ def check_out(
     a buyer who is signed in, which needs no confirmation. Only `submit_purchase` passes *company*.
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
-    if tx.orders.list_by_cart(checkout_id) or (company is None and tx.companies.get_purchase(checkout_id)):
+    if tx.orders.list_by_cart(checkout_id) or (company is None and tx.table(CompanyTable).get_purchase(checkout_id)):
         return False, PostCommit()
     if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
         raise InvalidInputError("A cart must contain items from 1 to {limit} shops.", limit=MAX_SELLERS_PER_CHECKOUT)
@@ -179,7 +179,9 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
     With *guests_only*, the orders of this node's member and of companies are never returned.
     """
     rows = tx.orders.list_by_cart(hash_access_token(access_token))
-    if not rows or (guests_only and (rows[0].side != GUEST_SIDE or tx.companies.get_purchase(rows[0].cart_id))):
+    if not rows or (
+        guests_only and (rows[0].side != GUEST_SIDE or tx.table(CompanyTable).get_purchase(rows[0].cart_id))
+    ):
         raise NotFoundError("No orders were found for this link. Orders are deleted some time after they end.")
     return rows
 
@@ -260,7 +262,7 @@ def submit_buyer_event(
     """
     row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
     mailbox = MessageBox(tx, context)
-    if kind in COMMITTING_EVENTS and not is_approved and tx.companies.get_purchase(row.cart_id) is not None:
+    if kind in COMMITTING_EVENTS and not is_approved and tx.table(CompanyTable).get_purchase(row.cart_id) is not None:
         raise InvalidInputError("This is a company's order. Sign in to the company account to accept the change.")
     if kind is OrderEventKind.WITHDRAW:
         if unknown := fields.keys() - {"lines"}:  # a typo must not turn into a withdrawal from the whole order
@@ -302,7 +304,7 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
     for row in orders:
         if row.side != GUEST_SIDE:
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
-        if tx.companies.get_purchase(row.cart_id) is not None:
+        if tx.table(CompanyTable).get_purchase(row.cart_id) is not None:
             raise InvalidInputError("These orders belong to a company and are kept until its account is closed.")
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})

@@ -16,7 +16,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.core.context import NodeContext
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.catalog.records import DIGITAL
@@ -199,7 +199,7 @@ def _estimate_seller(
     )
     shipping_terms = seller_terms.list_shipping_methods() if can_sell else ()
     customer_id = None if buyer is None else buyer.member_id
-    account = None if customer_id is None else tx.trade_accounts.get(seller, customer_id)
+    account = None if customer_id is None else tx.table(TradeAccountTable).get(seller, customer_id)
     if account is not None and account.home != context.member_id:
         account = None  # the company has moved to another site
     exemption_reason = tax_exemptions.get_exemption_reason(account, destination)

@@ -26,6 +26,7 @@ from coopnode.inventory.importers import archives, fields
 from coopnode.inventory.importers.cell_escaping import unescape_formula
 from coopnode.inventory.importers.tables import MAX_HEADER_ROW, RawRow, UnreadableFileError
 from coopnode.modules.trade_accounts.price_lists import contracts, files
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.p2p.remote_catalogs import is_valid_sku
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.models import MAX_CART_ITEMS, CartItem, validate_item_quantity
@@ -216,7 +217,7 @@ class QuickOrderMatcher:
             (row.seller, sku)
             for row in self._lists
             if seller in (None, row.seller)
-            for sku in self._tx.price_lists.find_skus(row.list_id, line.code)
+            for sku in self._tx.table(PriceListTable).find_skus(row.list_id, line.code)
         )
         return _LineCandidates(line, quantity, seller, self._filter(numbered))
 

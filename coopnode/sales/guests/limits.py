@@ -10,6 +10,7 @@ from collections.abc import Mapping
 
 import msgspec
 
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
@@ -52,7 +53,7 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     is_open = is_on_shelf or order.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
     if not is_open or "offer" in (order.quote or {}) or (order.paid_minor and order.balance_due_minor <= 0):
         return False
-    credit = tx.trade_accounts.get_order(thread_id) if is_on_account(order) else None
+    credit = tx.table(TradeAccountTable).get_order(thread_id) if is_on_account(order) else None
     return credit is None or bool(credit.is_held)
 
 

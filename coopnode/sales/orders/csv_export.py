@@ -13,6 +13,7 @@ from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.modules.trade_accounts.views import get_customer_name
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
@@ -79,9 +80,9 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
 def _iter_credit_rows(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, since_ms: int
 ) -> Iterator[tuple[str, ...]]:
-    for entry in tx.trade_accounts.list_credits():
+    for entry in tx.table(TradeAccountTable).list_credits():
         if entry.at_ms >= since_ms:
-            account = tx.trade_accounts.get(context.member_id, entry.customer_id)
+            account = tx.table(TradeAccountTable).get(context.member_id, entry.customer_id)
             party = entry.customer_id.hex()[:8] if account is None else get_customer_name(catalog, account)
             yield accounting_export.format_credit_row(entry, party)
 

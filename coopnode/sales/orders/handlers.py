@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
+from coopnode.common.features import get_modules
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.companies import notifications as company_emails
 from coopnode.modules.group_buys import labels as group_buy_labels
@@ -52,7 +53,10 @@ GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
 """Messages that the buyer or seller may send per order. Each new one replays the order's whole history."""
-PURCHASE_HOOKS: list[Callable[[MessageBox, bytes, OrderState, bytes], None]] = []
+PURCHASE_HOOKS: list[Callable[[MessageBox, bytes, OrderState, bytes], None]] = [
+    lambda *args: get_modules()["punchout"].load("notices:queue_notices")(*args),
+    lambda *args: get_modules()["rfqs"].load("company_requests:notify_requester")(*args),
+]
 """Called with the order's ID, its state and its checkout's ID whenever a purchase on this node may have changed."""
 
 

@@ -12,6 +12,7 @@ from decimal import Decimal
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
@@ -189,7 +190,7 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
         if whole_units:
-            tx.feed_sales.add(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
+            tx.table(FeedSaleTable).add(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if rows:
         mailbox.post_commit.merge(own_records.publish_records(tx, context, rows))
     reservations = [

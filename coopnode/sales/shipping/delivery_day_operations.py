@@ -107,7 +107,7 @@ def get_default_zone(terms: SellerTerms) -> str:
         return schedule.time_zone
     if (place := terms.get_profile().get("place")) is None:
         return ""
-    from coopnode.common.opening_hours import get_time_zone  # loads a large library
+    from coopnode.catalog.opening_hours import get_time_zone  # loads a large library
 
     return str(get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"])) or "")
 

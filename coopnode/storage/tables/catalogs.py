@@ -15,7 +15,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
 
-from coopnode.storage.trie.prefetch import RecordPrefetcher
 from coopnode.protocol.catalog import records, trie
 from coopnode.protocol.catalog.chunks import CatalogDelta
 from coopnode.protocol.catalog.head import StreamId
@@ -26,6 +25,7 @@ from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 from coopnode.storage.trie.chunk_cache import ChunkCache
 from coopnode.storage.trie.chunk_rows import HashedEdit
 from coopnode.storage.trie.collections import CollectionChanges, CollectionStore
+from coopnode.storage.trie.prefetch import RecordPrefetcher
 from coopnode.storage.trie.scan import ScanBatch, scan_collection
 
 MAX_DELTA_BYTES = 8 * MIB

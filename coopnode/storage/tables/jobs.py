@@ -7,8 +7,9 @@ from collections.abc import Collection
 from dataclasses import dataclass, fields
 from enum import StrEnum
 
+import msgspec
+
 from coopnode.common.i18n import Message
-from coopnode.modules.feeds.tables import decode_error, encode_error
 
 MIN_ATTEMPTS_TO_WARN = 3
 
@@ -158,3 +159,13 @@ def _match(filters: Collection[str]) -> str:
 
 def _encode(job: JobRow) -> tuple[object, ...]:
     return *(getattr(job, name) for name in _FIELDS[:-2]), encode_error(job.cause)
+
+
+def encode_error(message: Message | None) -> str | None:
+    """Encode an error message as JSON for a `last_error` column. None stays None."""
+    return None if message is None else msgspec.json.encode(message).decode()
+
+
+def decode_error(text: str | None) -> Message | None:
+    """Decode the error message stored as JSON in a `last_error` column, or return None."""
+    return None if text is None else msgspec.json.decode(text, type=Message)

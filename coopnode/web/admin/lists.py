@@ -7,11 +7,11 @@ from datetime import UTC, datetime, timedelta, tzinfo
 from aiohttp import web
 from yarl import URL
 
+from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.runtime import NodeRuntime
-from coopnode.common import opening_hours
 from coopnode.web.admin.auth import Form
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other

@@ -9,6 +9,7 @@ import msgspec
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
+from coopnode.catalog import opening_hours
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -18,7 +19,6 @@ from coopnode.modules.goal_rooms import testimonial_operations
 from coopnode.modules.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
 from coopnode.node.runtime import NodeRuntime
-from coopnode.common import opening_hours
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader

@@ -15,6 +15,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.feeds import credentials, webhooks
 from coopnode.modules.feeds import models as feed_models
+from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.stripe import account as stripe_account
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -53,7 +54,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
 
         Raises NotFoundError.
         """
-        for row in tx.feeds.list_all():
+        for row in tx.table(FeedTable).list_all():
             settings = feed_models.parse_feed_config(row.settings)
             if hmac.compare_digest(webhooks.get_webhook_token(node.context.keys, settings).encode(), token.encode()):
                 secrets = credentials.decrypt_secrets(node.context, settings, row.secret)

@@ -15,7 +15,7 @@ from urllib.parse import quote, urlsplit
 
 from markupsafe import Markup, escape
 
-from coopnode.catalog import unit_prices, variants
+from coopnode.catalog import opening_hours, unit_prices, variants
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, regions, units
@@ -35,7 +35,6 @@ from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValu
 from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.shipping.delivered_price import estimate_delivered_price
-from coopnode.common import opening_hours
 
 _ = i18n._
 ngettext = i18n.ngettext

@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, partial
 from importlib import resources
 from typing import Any
 from urllib.parse import quote, urlsplit
@@ -24,11 +24,12 @@ from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n, regions
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
+from coopnode.common.features import Module, get_modules
 from coopnode.common.i18n import get_weekday_names
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
-from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.modules.goal_rooms import filters as goal_room_filters
 from coopnode.modules.punchout import connections as punchout
 from coopnode.modules.storefronts import frame as storefront_frame
@@ -43,6 +44,7 @@ from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.panels import PanelPage, render_panels
 from coopnode.web.shop import json_ld
 
 SESSION_TOKEN_KEY = web.RequestKey("session_token", str)
@@ -106,7 +108,7 @@ def has_permission(tx: Transaction, node: NodeRuntime, visitor: PageVisitor, per
 def find_punchout_company(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> CompanyRow | None:
     """Return the company from whose procurement system the visitor has come, or None."""
     session = punchout.find_session(tx, node.context, visitor.buyer_token) if visitor.buyer_token else None
-    return None if session is None else tx.companies.get(session.account_id)
+    return None if session is None else tx.table(CompanyTable).get(session.account_id)
 
 
 def load_customer_id(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> bytes | None:
@@ -125,9 +127,34 @@ class _TemplateEnvironment(jinja2.Environment):
         return {**self.globals, **(d or {})}
 
 
+class _ModuleLoader(jinja2.FileSystemLoader):
+    """Loads a module's templates, and with them the `FILTERS` in its `filters.py`."""
+
+    def __init__(self, module: Module) -> None:
+        super().__init__(module.directory / "templates")
+        self._module = module
+        self._entry_panels = {f"panels/{module.name}/{slot}.html" for slot in module.entry_panels}
+
+    def get_source(self, environment: jinja2.Environment, template: str) -> tuple[str, str, Callable[[], bool]]:
+        source = super().get_source(environment, template)
+        if template not in self._entry_panels and (self._module.directory / "filters.py").exists():
+            environment.filters.update(self._module.load("filters:FILTERS"))
+        return source
+
+
+def _list_module_pages(tx: Transaction, section: str) -> list[tuple[str, str, str]]:
+    """Return the enabled modules' (label, path, permission) for a section of the admin menu."""
+    entries = (entry for module in get_modules().values() if tx.modules.is_enabled(module) for entry in module.menu)
+    return [
+        (i18n.translate_message(entry.label), entry.path, entry.permission)
+        for entry in entries
+        if entry.section == section
+    ]
+
+
 def _create_jinja_environment() -> jinja2.Environment:
     jinja_env = _TemplateEnvironment(
-        loader=jinja2.PackageLoader("coopnode.web"),
+        loader=jinja2.ChoiceLoader([jinja2.PackageLoader("coopnode.web"), *map(_ModuleLoader, get_modules().values())]),
         autoescape=True,
         auto_reload=False,
         undefined=jinja2.StrictUndefined,
@@ -152,6 +179,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         version=coopnode.__version__,
         languages=i18n.LANGUAGES,
         static=get_static_url,
+        panels=render_panels,
         product_data=render_product_json_ld,
         member_data=render_member_json_ld,
         _=filters.translate_html,
@@ -253,6 +281,8 @@ async def render_page(
             "is_logged_in": is_logged_in,
             "punchout_company": find_punchout_company(tx, node, visitor),
             "can": can,
+            "panel_page": PanelPage(tx, node, catalog, request),
+            "module_pages": partial(_list_module_pages, tx),
             "current_user": None if current is None else users.build_user_view(tx, current.user),
             "list_security_changes": lambda: audit.list_recent_changes(
                 tx, node.context.env.now_ms(), MAX_DASHBOARD_CHANGES
@@ -300,9 +330,11 @@ def render_locked_page(prefix: str, error_message: str) -> web.Response:
 
 
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
-    common = {
+    common: Json = {
         "branding": CoopBranding(),
         "frame": None,
+        "panel_page": None,
+        "module_pages": lambda _section: [],
         "is_logged_in": False,
         "can": lambda _name: False,
         "language": i18n.get_locale(),

@@ -21,18 +21,17 @@ from coopnode.common.i18n import Message
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases
 from coopnode.modules.companies.tables import PurchaseStatus
-from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.modules.pickup_routes import consolidation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.payments import pain
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft, list_checkout_orders
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.payments import transfers
+from coopnode.sales.payments import pain, transfers
 from coopnode.sales.schemas import (
     CartEstimateResponse,
     SellerOrderInput,
@@ -64,7 +63,7 @@ class CheckoutService:
         )
         self._room_quota = GuestQuota(
             node,
-            lambda tx, since_ms: tx.goal_rooms.count_guest_rooms(since_ms),
+            lambda tx, since_ms: tx.table(GoalRoomTable).count_guest_rooms(since_ms),
             Message("Too many requests in the last hour. Try again later."),
             disabled=Message("Guests cannot open goal rooms on this site. Try another member's site."),
         )

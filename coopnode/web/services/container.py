@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import threading
+from collections.abc import Callable
+from contextlib import AsyncExitStack
 from functools import cached_property
+from typing import Any, TypeVar
 
 from aiohttp import web
 
@@ -14,25 +18,40 @@ with lazy_imports():
     from coopnode.modules.shopping import service as shopping_service
     from coopnode.web.services import checkout as checkout_service
 
+T = TypeVar("T")
+
 
 class WebServices:
     """Creates each service on first use."""
 
     def __init__(self, node: NodeRuntime) -> None:
-        self._node = node
+        self.node = node
         self.cache = CatalogCache()
+        self.cleanup = AsyncExitStack()
+        """Closed when the application stops."""
+        self._services: dict[object, Any] = {}
+        self._lock = threading.RLock()  # routes are created on worker threads
+
+    def get(self, create: Callable[[WebServices], T]) -> T:
+        """Return the one result of *create*, usually a service's class."""
+        with self._lock:
+            if create not in self._services:
+                self._services[create] = create(self)
+            service: T = self._services[create]
+            return service
 
     @cached_property
     def shopping(self) -> shopping_service.ShoppingService:
         """Matches shopping lists and plans trips."""
-        return shopping_service.ShoppingService(self._node, self.cache)
+        return shopping_service.ShoppingService(self.node, self.cache)
 
     @cached_property
     def checkout(self) -> checkout_service.CheckoutService:
         """Prices carts and places guests' orders."""
-        return checkout_service.CheckoutService(self._node, self.cache)
+        return checkout_service.CheckoutService(self.node, self.cache)
 
     async def close(self, app: web.Application) -> None:
         """Release what the services hold."""
+        await self.cleanup.aclose()
         if "shopping" in vars(self):
             await self.shopping.close(app)

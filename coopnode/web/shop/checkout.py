@@ -28,6 +28,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.companies.account_pages import checkout as company_checkout
 from coopnode.modules.companies.purchases import ORDERS_PATH
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout.shop import TRANSFER_PATH
 from coopnode.modules.standing_orders import operations as standing_orders
 from coopnode.modules.standing_orders.forms import parse_number
@@ -124,7 +125,7 @@ class _CheckoutPage:
         def load_review(tx: Transaction) -> CheckoutReview | None:
             # In the same snapshot, or the second click of a double click would find the first one's goods sold out.
             cart_id = cart_checkout.hash_access_token(form["access_token"])
-            if tx.orders.list_by_cart(cart_id) or tx.companies.get_purchase(cart_id):
+            if tx.orders.list_by_cart(cart_id) or tx.table(CompanyTable).get_purchase(cart_id):
                 return None
             customer_id = load_customer_id(tx, node, get_visitor(request, node))
             return self._build_review(tx, open_catalog(tx, node.context, self._cache, customer_id), state)
@@ -238,7 +239,9 @@ class _CheckoutPage:
             for order in checkout_form.parse_orders(state.form)
             for item in order.items
         )
-        purchase = await node.read(lambda tx: tx.companies.get_purchase(cart_checkout.hash_access_token(access_token)))
+        purchase = await node.read(
+            lambda tx: tx.table(CompanyTable).get_purchase(cart_checkout.hash_access_token(access_token))
+        )
         if purchase is not None:
             await self._repeat(state)
             response = see_other(f"{ORDERS_PATH}/{purchase.number}", remaining=str(len(remaining.items)))

@@ -23,6 +23,7 @@ from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.standing_orders.models import is_repeated
 from coopnode.modules.storefronts.frame import get_referral
 from coopnode.modules.stripe.account import RETURN_PATH
@@ -90,7 +91,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
-            purchase = tx.companies.get_purchase(checkout.hash_access_token(access_token))
+            purchase = tx.table(CompanyTable).get_purchase(checkout.hash_access_token(access_token))
             return {
                 "orders": orders,
                 "referral": get_referral(request, node.context)
@@ -156,7 +157,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         def add_event(tx: Transaction) -> tuple[None, PostCommit]:
             (kind, fields), thread_id = _parse_buyer_event(form), form.get("order", "")
-            purchase = tx.companies.get_purchase(checkout.hash_access_token(access_token))
+            purchase = tx.table(CompanyTable).get_purchase(checkout.hash_access_token(access_token))
             if purchase is not None and session is not None and kind in checkout.COMMITTING_EVENTS:
                 user_id = session.user.user_id
                 return purchases.accept_change(tx, node.context, user_id, purchase.number, thread_id, kind, fields)
@@ -282,7 +283,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         a company's need one of its users, so that the link is of no use to someone who has left.
         """
         order_rows = await node.read(checkout.list_checkout_orders, access_token)
-        if (purchase := await node.read(lambda tx: tx.companies.get_purchase(order_rows[0].cart_id))) is not None:
+        if (
+            purchase := await node.read(lambda tx: tx.table(CompanyTable).get_purchase(order_rows[0].cart_id))
+        ) is not None:
             session = await buyer_auth.find_session(request)
             if session is None:
                 return mark_no_store(see_other(SIGN_IN_PATH, next=f"/order/{access_token}"))

@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.catalog.forwarded_searches import AnySearch
 from coopnode.catalog.search_service import SearchService
-from coopnode.node import registry
+from coopnode.common.features import get_index
 from coopnode.protocol.catalog import office_records, records
 from coopnode.protocol.goal_rooms.changes import ChangeKind
 from coopnode.protocol.governance.statements import STATEMENT_SCHEMAS
@@ -34,7 +34,7 @@ def test_every_type_has_a_valid_seed() -> None:
     assert {row[0] for row in rows} == {*records._SCHEMAS, *records.MEMBERS_ONLY_COLLECTIONS, *office_records._SCHEMAS}
     assert seeds.load_statements().keys() == STATEMENT_SCHEMAS.keys()
     assert seeds.load_wire_messages().keys() == MESSAGE_TYPES.keys()
-    assert dict(seeds.list_direct_messages(bytes(20), bytes(20), "")).keys() == registry._load_message_handlers().keys()
+    assert dict(seeds.list_direct_messages(bytes(20), bytes(20), "")).keys() == get_index("messages").keys()
     assert seeds.load_order_events().keys() == set(OrderEventKind)
     assert {change["type"] for change in seeds.load_room_changes().values()} == set(ChangeKind)
     assert set(map(type, SEARCHES)) == set(get_args(AnySearch))
@@ -45,7 +45,7 @@ def test_every_type_has_a_valid_seed() -> None:
 async def test_node_outlives_signed_mutations(tmp_path: Path) -> None:
     report = await attack(tmp_path, inputs=800, seed=0)
     assert report.failures == {}
-    assert set(+report.accepted) == registry._load_message_handlers().keys(), "messages must reach their handlers"
+    assert set(+report.accepted) == get_index("messages").keys(), "messages must reach their handlers"
 
 
 async def test_mutated_search_answers_break_no_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1395,7 +1395,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/shop/orders.py",
         (
-            "tx.companies.get_purchase(order_rows[0].cart_id)",
+            "tx.table(CompanyTable).get_purchase(order_rows[0].cart_id)",
             "None",
             "unit/modules/companies/test_account_pages.py::test_request_is_approved_and_shows_in_the_spend",
         ),

@@ -10,7 +10,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.i18n import Message
 from coopnode.core.jobs import set_aside
-from coopnode.node.job_kinds import get_job_kind
+from coopnode.node.registry import get_job_kind
 from coopnode.storage import open_database
 from tests.unit.cli.runner import NodeCli
 

@@ -20,8 +20,8 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind, MandateState
-from coopnode.sales.payments import pain
 from coopnode.sales.invoices.bank_details import is_sepa
+from coopnode.sales.payments import pain
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
 from coopnode.treasury import reports

@@ -11,7 +11,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import purchases, users
 from coopnode.modules.companies.purchases import PurchaseRequest
-from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
@@ -48,7 +48,7 @@ def build_context(
     access, totals = users.require_access(tx, session.user.user_id), {row.currency: row.minor for row in review.totals}
     return {
         "details": access.company,
-        "cost_centers": list(tx.companies.list_cost_centers(access.company.account_id)),
+        "cost_centers": list(tx.table(CompanyTable).list_cost_centers(access.company.account_id)),
         "reasons": purchases.list_approval_reasons(tx, context, access, totals, form.get("cost_center", "")),
     }
 

@@ -15,7 +15,7 @@ from coopnode.modules.companies import purchases, spend, users
 from coopnode.modules.companies.account_pages import settings_pages
 from coopnode.modules.companies.account_pages.frame import CompanyPage, respond_with_file
 from coopnode.modules.companies.purchases import ORDERS_PATH
-from coopnode.modules.companies.tables import CompanyRole, PurchaseRow, PurchaseStatus
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart import estimate
@@ -41,7 +41,9 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         page = parse_int_param(request, "page", 1, 1, MAX_PAGE)
         rows = [
-            row for row in tx.companies.list_purchases(access.company.account_id) if purchases.can_view(access, row)
+            row
+            for row in tx.table(CompanyTable).list_purchases(access.company.account_id)
+            if purchases.can_view(access, row)
         ]
         rows.sort(key=lambda row: row.status is not PurchaseStatus.PENDING)
         shown = rows[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]

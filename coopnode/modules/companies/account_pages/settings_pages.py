@@ -16,7 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.modules.companies import registration, transfer, users
 from coopnode.modules.companies.account_pages.frame import CompanyPage, parse_limit, respond_with_file
 from coopnode.modules.companies.registration import CompanyDetails
-from coopnode.modules.companies.tables import CompanyRole, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.sales import addresses
 from coopnode.storage import Transaction
@@ -43,8 +43,11 @@ async def show_registration(
     """Offer a buyer without a company to accept an invitation, to register a company or to import one."""
 
     def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-        invitations = tx.companies.list_invitations(session.user.email)
-        return {"invitations": [tx.companies.get(row.account_id) for row in invitations], **_get_address_choices()}
+        invitations = tx.table(CompanyTable).list_invitations(session.user.email)
+        return {
+            "invitations": [tx.table(CompanyTable).get(row.account_id) for row in invitations],
+            **_get_address_choices(),
+        }
 
     return await auth.render(request, session, "company/register", build, form=form, error=error)
 
@@ -98,7 +101,7 @@ def create_user_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     context = auth.node.context
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        rows, currency = tx.companies.list_users(access.company.account_id), access.company.currency
+        rows, currency = tx.table(CompanyTable).list_users(access.company.account_id), access.company.currency
         edited = next((user for user in rows if user.email == request.query.get("edit")), None)
         form = {"roles": str(int(CompanyRole.REQUESTER))}
         if edited is not None:
@@ -123,7 +126,10 @@ def create_cost_center_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the list of cost centers."""
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        centers, name = tx.companies.list_cost_centers(access.company.account_id), request.query.get("edit", "")
+        centers, name = (
+            tx.table(CompanyTable).list_cost_centers(access.company.account_id),
+            request.query.get("edit", ""),
+        )
         budget = "" if (minor := centers.get(name)) is None else format_amount(minor, access.company.currency)
         return {"cost_centers": centers, "form": {"name": name, "budget": budget}}
 
@@ -132,7 +138,7 @@ def create_cost_center_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         registration.save_cost_center(tx, access.company.account_id, form.get("name", ""), budget_minor)
 
     def delete(tx: Transaction, access: CompanyAccess, form: Form) -> None:
-        tx.companies.delete_cost_center(access.company.account_id, form.get("name", ""))
+        tx.table(CompanyTable).delete_cost_center(access.company.account_id, form.get("name", ""))
 
     page = CompanyPage(auth, f"{COMPANY_PATH}/cost-centers", "cost_centers", build, CompanyRole.ADMINISTRATOR)
     yield from (page.route, page.admin_route("", save), page.admin_route("/delete", delete))

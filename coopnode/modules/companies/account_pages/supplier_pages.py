@@ -15,6 +15,7 @@ from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.trade_accounts import views
 from coopnode.modules.trade_accounts.notifications import SUPPLIERS_PATH
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
@@ -28,7 +29,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     context = auth.node.context
 
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
-        rows = tx.trade_accounts.list_by_customer(access.company.customer_id)
+        rows = tx.table(TradeAccountTable).list_by_customer(access.company.customer_id)
         accounts = views.build_account_list(tx, context, rows).accounts
         # If this node's member is the seller, the row has terms even though the account belongs to another site.
         elsewhere = {row.seller.hex() for row in rows if row.home != context.member_id}

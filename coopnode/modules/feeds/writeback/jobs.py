@@ -22,7 +22,8 @@ from coopnode.modules.feeds import connectors, credentials, models
 from coopnode.modules.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import FILE_KINDS
-from coopnode.modules.feeds.writeback.tables import WRITEBACK_JOB, FeedSaleRow, FeedSaleStatus
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import WRITEBACK_JOB, FeedSaleRow, FeedSaleStatus, FeedSaleTable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
@@ -45,12 +46,12 @@ class SalesWriteback:
 
     async def wait_for_attempt(self, reference: str, timeout_s: float) -> FeedSaleRow | None:
         """Wait for the first attempt to send a sale to a feed's source, or a timeout; return the sale's state."""
-        sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
+        sale = await self._host.read(lambda tx: tx.table(FeedSaleTable).get(reference))
         try:
             async with asyncio.timeout(timeout_s), self._updated:
                 while sale is not None and sale.status is FeedSaleStatus.PENDING and not sale.last_error:
                     await self._updated.wait()
-                    sale = await self._host.read(lambda tx: tx.feed_sales.get(reference))
+                    sale = await self._host.read(lambda tx: tx.table(FeedSaleTable).get(reference))
         except TimeoutError:
             pass
         return sale
@@ -59,7 +60,7 @@ class SalesWriteback:
 
     async def run_job(self, job: JobRow) -> JobResult | None:
         """Send a sale to its feed's source system, unless it is settled."""
-        sale = await self._host.read(lambda tx: tx.feed_sales.get(job.key))
+        sale = await self._host.read(lambda tx: tx.table(FeedSaleTable).get(job.key))
         if sale is None or sale.status is not FeedSaleStatus.PENDING:
             return None
         try:
@@ -74,8 +75,8 @@ class SalesWriteback:
     async def _deliver(self, sale: FeedSaleRow) -> FeedSaleRow:
         """Send one sale to the feed's source system and return its updated state. Raises NodeError."""
         context = self._host.context
-        row = await self._host.read(lambda tx: tx.feeds.get(sale.feed))
-        origin = await self._host.read(lambda tx: tx.feeds.get_origin(sale.sku))
+        row = await self._host.read(lambda tx: tx.table(FeedTable).get(sale.feed))
+        origin = await self._host.read(lambda tx: tx.table(FeedTable).get_origin(sale.sku))
         config = None if row is None else models.load_permitted_config(row.settings, is_tenant=context.is_tenant)
         now_ms = context.env.now_ms()
         if row is None or config is None or config.kind in FILE_KINDS:
@@ -109,7 +110,7 @@ class SalesWriteback:
         context = self._host.context
 
         def write(tx: Transaction) -> tuple[None, PostCommit]:
-            tx.feed_sales.update(sale)
+            tx.table(FeedSaleTable).update(sale)
             return None, publish_remaining_stock(tx, context, sale) if sale.remaining_stock else PostCommit()
 
         await self._host.run_action(write)
@@ -130,7 +131,7 @@ def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
     one of them, the stock is too low until the next sync.
     """
     sold: defaultdict[bytes, int] = defaultdict(int)
-    for sale in tx.feed_sales.list_unreported(name, since_ms):
+    for sale in tx.table(FeedSaleTable).list_unreported(name, since_ms):
         sold[records.make_stock_key(sale.sku, sale.location)] += sale.quantity_change
     if not sold:
         return
@@ -155,14 +156,14 @@ def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSal
 
 
 def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]:
-    pending = tx.feed_sales.list_unreported(sale.feed, sale.settled_ms)
+    pending = tx.table(FeedSaleTable).list_unreported(sale.feed, sale.settled_ms)
     return [other for other in pending if (other.sku, other.location) == (sale.sku, sale.location)]
 
 
 def _abandon_sale(tx: Transaction, context: NodeContext, job: JobRow) -> None:
-    sale = tx.feed_sales.get(job.key)
+    sale = tx.table(FeedSaleTable).get(job.key)
     if sale is not None and sale.status is FeedSaleStatus.PENDING:
-        tx.feed_sales.update(replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=context.env.now_ms()))
+        tx.table(FeedSaleTable).update(replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=context.env.now_ms()))
 
 
 JOB_KINDS = (

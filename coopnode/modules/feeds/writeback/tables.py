@@ -5,13 +5,12 @@ Each sale has a stable reference (its idempotency key), and is recorded in the t
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.i18n import Message
-from coopnode.modules.feeds.tables import decode_error, encode_error
-from coopnode.storage.tables.jobs import JobRow, JobTable
+from coopnode.storage.module_table import ModuleTable
+from coopnode.storage.tables.jobs import JobRow, decode_error, encode_error
 
 WRITEBACK_JOB = "stock_writeback"
 """Reports a sale. Its key is the sale's reference, and its destination the feed."""
@@ -48,11 +47,8 @@ class FeedSaleRow:
     """The last error, or a note for the operator."""
 
 
-class FeedSaleTable:
+class FeedSaleTable(ModuleTable):
     """Access to the `feed_sales` table."""
-
-    def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
-        self._db, self._jobs = connection, jobs
 
     def add(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:
         """Queue a sale for reporting to the system that its listing was imported from. Idempotent.

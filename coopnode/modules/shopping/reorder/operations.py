@@ -21,7 +21,7 @@ from coopnode.inventory.rpc_schemas import (
     SetReorderRule,
 )
 from coopnode.modules.shopping.parser import parse
-from coopnode.modules.shopping.reorder.tables import ReorderRuleRow
+from coopnode.modules.shopping.reorder.tables import ReorderRuleRow, ReorderRuleTable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
@@ -50,7 +50,7 @@ def set_reorder_rule(
             "'{line}' is not a valid shopping list line. Example: 25 kg rye flour.", line=line[:100]
         )
     rule = ReorderRuleRow(sku, request.reorder_point_milli, parsed_line.raw)
-    tx.reorder_rules.save(rule)
+    tx.table(ReorderRuleTable).save(rule)
     return _build_view(tx, context, rule, listing), PostCommit()
 
 
@@ -58,7 +58,7 @@ def remove_reorder_rule(
     tx: Transaction, context: NodeContext, request: RemoveReorderRule
 ) -> tuple[ReorderRuleRemoved, PostCommit]:
     """Remove a product's reorder point."""
-    if not tx.reorder_rules.delete(request.sku):
+    if not tx.table(ReorderRuleTable).delete(request.sku):
         raise NotFoundError("'{sku}' has no reorder point.", sku=request.sku)
     return ReorderRuleRemoved(request.sku), PostCommit()
 
@@ -67,7 +67,7 @@ def list_reorder_rules(tx: Transaction, context: NodeContext, request: ListReord
     """Return all reorder rules and a shopping list of the products that are low on stock."""
     rules = [
         _build_view(tx, context, rule, listing)
-        for rule in tx.reorder_rules.list_all()
+        for rule in tx.table(ReorderRuleTable).list_all()
         if (listing := _find_listing(tx, context, rule.sku)) is not None
     ]
     return ReorderRuleList(rules, "\n".join(rule.line for rule in rules if rule.is_low))

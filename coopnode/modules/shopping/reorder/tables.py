@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import dataclass
+
+from coopnode.storage.module_table import ModuleTable
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,26 +18,23 @@ class ReorderRuleRow:
     """What to buy, as a shopping list line."""
 
 
-class ReorderRuleTable:
+class ReorderRuleTable(ModuleTable):
     """Access to the `reorder_rules` table, which has one rule per SKU."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
 
     def save(self, rule: ReorderRuleRow) -> None:
         """Insert or replace the reorder rule for a SKU."""
         row = (rule.sku, rule.reorder_point_milli, rule.line)
-        self._connection.execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
+        self._db.execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
 
     def get(self, sku: str) -> ReorderRuleRow | None:
         """Return the reorder rule for a SKU, or None."""
-        row = self._connection.execute("SELECT * FROM reorder_rules WHERE sku = ?", (sku,)).fetchone()
+        row = self._db.execute("SELECT * FROM reorder_rules WHERE sku = ?", (sku,)).fetchone()
         return None if row is None else ReorderRuleRow(*row)
 
     def list_all(self) -> list[ReorderRuleRow]:
         """Return all reorder rules, sorted by SKU."""
-        return [ReorderRuleRow(*row) for row in self._connection.execute("SELECT * FROM reorder_rules ORDER BY sku")]
+        return [ReorderRuleRow(*row) for row in self._db.execute("SELECT * FROM reorder_rules ORDER BY sku")]
 
     def delete(self, sku: str) -> bool:
         """Delete the reorder rule for a SKU and return whether it existed."""
-        return self._connection.execute("DELETE FROM reorder_rules WHERE sku = ?", (sku,)).rowcount > 0
+        return self._db.execute("DELETE FROM reorder_rules WHERE sku = ?", (sku,)).rowcount > 0

@@ -13,6 +13,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
+from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -29,7 +30,6 @@ from coopnode.modules.shopping.shop.lists import MultiForm, parse_list_form, rea
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
-from coopnode.common import opening_hours
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.api import catalog as catalog_api

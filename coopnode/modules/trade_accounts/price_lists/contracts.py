@@ -9,7 +9,8 @@ from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from typing import Any
 
-from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.protocol.catalog.discounts import BASIS_POINTS, NAMED, DiscountRule
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import PRICE_PLACES, ExactNumber, decode_decimal, round_to_places
@@ -24,20 +25,23 @@ def list_customer_lists(tx: Transaction, own_id: bytes, customer_id: bytes, site
     A company needs an approved trade account whose home is the member *site*, by default this node's. A member needs
     an account only for the list of its group.
     """
-    lists, account = tx.price_lists.list_by_customer(customer_id), tx.trade_accounts.get(own_id, customer_id)
+    lists, account = (
+        tx.table(PriceListTable).list_by_customer(customer_id),
+        tx.table(TradeAccountTable).get(own_id, customer_id),
+    )
     if account is None or account.status != AccountStatus.APPROVED or account.home not in (customer_id, site or own_id):
         return [row for row in lists if row.seller != own_id or len(customer_id) == MEMBER_ID_BYTES]
-    group = tx.price_lists.get(own_id, account.price_list)
+    group = tx.table(PriceListTable).get(own_id, account.price_list)
     return lists if group is None or group in lists else [*lists, group]
 
 
 def load_audience(tx: Transaction, own_id: bytes, price_list: PriceListRow) -> dict[bytes, bytes]:
     """Return the home node of each customer to whom one of this member's lists applies."""
-    named = set(tx.price_lists.list_customers(price_list.list_id))
+    named = set(tx.table(PriceListTable).list_customers(price_list.list_id))
     members = {customer_id: customer_id for customer_id in named if len(customer_id) == MEMBER_ID_BYTES}
     return members | {
         account.customer_id: account.home
-        for account in tx.trade_accounts.list_by_seller(own_id)
+        for account in tx.table(TradeAccountTable).list_by_seller(own_id)
         if account.status == AccountStatus.APPROVED
         and account.home
         and (account.price_list == price_list.name or account.customer_id in named)
@@ -69,7 +73,9 @@ class CustomerContract:
 
     def _find_lines(self, sku: str) -> list[tuple[PriceListRow, PriceLine]]:
         return [
-            (row, line) for row in self.lists for line in self._tx.price_lists.find_lines(row.list_id, sku).values()
+            (row, line)
+            for row in self.lists
+            for line in self._tx.table(PriceListTable).find_lines(row.list_id, sku).values()
         ]
 
     def _is_current(self, line: PriceLine) -> bool:

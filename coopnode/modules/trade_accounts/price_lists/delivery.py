@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any
 
 from coopnode.modules.trade_accounts.price_lists.contracts import load_audience
-from coopnode.modules.trade_accounts.price_lists.tables import PriceListMessageRow, PriceListRow
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListMessageRow, PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -33,7 +33,7 @@ class _ListChannel:
     """The stored messages about one price list, from its seller to one home node."""
 
     def __init__(self, mailbox: MessageBox, seller: bytes, home: bytes, name: str) -> None:
-        self._mailbox, self._table = mailbox, mailbox.tx.price_lists
+        self._mailbox, self._table = mailbox, mailbox.tx.table(PriceListTable)
         self.seller, self.home, self.name = seller, home, name
 
     def list_messages(self) -> list[PriceListMessageRow]:
@@ -90,11 +90,11 @@ def send_changes(mailbox: MessageBox, name: str) -> None:
     Raises NodeError if something must be sent and this node may not sign now.
     """
     tx, own_id = mailbox.tx, mailbox.context.member_id
-    row, customers_by_home = tx.price_lists.get(own_id, name), defaultdict(list)
+    row, customers_by_home = tx.table(PriceListTable).get(own_id, name), defaultdict(list)
     for customer_id, home in sorted(({} if row is None else load_audience(tx, own_id, row)).items()):
         customers_by_home[home].append(customer_id)
-    encode_parts = cache(lambda list_id: price_lists.encode_parts(tx.price_lists.list_lines(list_id)))
-    for home in sorted({*customers_by_home, *tx.price_lists.list_homes(own_id, name)} - {own_id}):
+    encode_parts = cache(lambda list_id: price_lists.encode_parts(tx.table(PriceListTable).list_lines(list_id)))
+    for home in sorted({*customers_by_home, *tx.table(PriceListTable).list_homes(own_id, name)} - {own_id}):
         if not mailbox.context.require_membership().roster.is_member(home):
             continue
         channel, customers = _ListChannel(mailbox, own_id, home, name), customers_by_home[home]
@@ -123,7 +123,7 @@ def handle_account_change(mailbox: MessageBox, account: TradeAccountRow, previou
     if not mailbox.can_auto_reply:
         mailbox.tx.meta.set_int(_PENDING_KEY, 1)
         return
-    named = mailbox.tx.price_lists.list_by_customer(account.customer_id)
+    named = mailbox.tx.table(PriceListTable).list_by_customer(account.customer_id)
     names = {row.name for row in named if row.seller == account.seller}
     for name in sorted({*names, account.price_list, previous.price_list if previous else ""} - {""}):
         send_changes(mailbox, name)
@@ -132,13 +132,13 @@ def handle_account_change(mailbox: MessageBox, account: TradeAccountRow, previou
 def _process_pending(mailbox: MessageBox) -> None:
     if mailbox.tx.meta.get_int(_PENDING_KEY) and mailbox.can_auto_reply:
         mailbox.tx.meta.set_int(_PENDING_KEY, 0)
-        for row in mailbox.tx.price_lists.list_by_seller(mailbox.context.member_id):
+        for row in mailbox.tx.table(PriceListTable).list_by_seller(mailbox.context.member_id):
             send_changes(mailbox, row.name)
 
 
 def _recover_own_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody) -> None:
     """Apply a change that this seller made after the backup from which it has been restored."""
-    table, row = mailbox.tx.price_lists, mailbox.tx.price_lists.get(channel.seller, channel.name)
+    table, row = mailbox.tx.table(PriceListTable), mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
     if head["customers"] and (row is None or row.version < head["version"]):
         row = _save_list(mailbox, channel, head, head["version"])
     if row is not None:
@@ -159,13 +159,13 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     # A head without parts can only free storage, unless its name is new.
-    is_withdrawal = message.body.get("parts") == 0 and mailbox.tx.price_lists.get(
+    is_withdrawal = message.body.get("parts") == 0 and mailbox.tx.table(PriceListTable).get(
         message.member_id, message.body["name"]
     )
     if (
         message.member_id != mailbox.context.member_id
         and not is_withdrawal
-        and mailbox.tx.price_lists.get_message_bytes(message.member_id) > MAX_BYTES_PER_SELLER
+        and mailbox.tx.table(PriceListTable).get_message_bytes(message.member_id) > MAX_BYTES_PER_SELLER
     ):
         raise ProtocolError(RejectionReason.QUOTA, "the storage limit for this seller's price lists has been reached")
 
@@ -190,7 +190,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
 
 
 def _activate_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody) -> None:
-    table, row = mailbox.tx.price_lists, mailbox.tx.price_lists.get(channel.seller, channel.name)
+    table, row = mailbox.tx.table(PriceListTable), mailbox.tx.table(PriceListTable).get(channel.seller, channel.name)
     if head["customers"]:
         if row is None or row.version != head["parts_revision"]:
             row = _save_list(mailbox, channel, head, head["parts_revision"])
@@ -200,7 +200,7 @@ def _activate_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody
 
 
 def _save_list(mailbox: MessageBox, channel: _ListChannel, head: MessageBody, version: int) -> PriceListRow:
-    return mailbox.tx.price_lists.save(
+    return mailbox.tx.table(PriceListTable).save(
         channel.seller, channel.name, version, head["currency"], head["tax_included"], channel.load_lines(head)
     )
 

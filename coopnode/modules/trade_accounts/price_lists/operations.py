@@ -32,7 +32,8 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     RemovePriceList,
     SetPriceListCustomers,
 )
-from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
@@ -53,7 +54,7 @@ def import_list(tx: Transaction, context: NodeContext, request: ImportPriceList)
     """Create a price list or replace its lines. Raises InvalidInputError."""
     row = _save_lines(tx, context, request.name, request.currency, request.tax_included, request.lines)
     if request.customers is not None:
-        tx.price_lists.set_customers(row.list_id, _parse_customers(tx, context, request.customers))
+        tx.table(PriceListTable).set_customers(row.list_id, _parse_customers(tx, context, request.customers))
     return _send_list(tx, context, row)
 
 
@@ -61,9 +62,9 @@ def set_customers(
     tx: Transaction, context: NodeContext, request: SetPriceListCustomers
 ) -> tuple[PriceListView, PostCommit]:
     """Replace the customers that a list names. Raises InvalidInputError."""
-    row = tx.price_lists.get(context.member_id, " ".join(request.name.split()))
+    row = tx.table(PriceListTable).get(context.member_id, " ".join(request.name.split()))
     row = row or _save_lines(tx, context, request.name, context.config.currency, None, [])
-    tx.price_lists.set_customers(row.list_id, _parse_customers(tx, context, request.customers))
+    tx.table(PriceListTable).set_customers(row.list_id, _parse_customers(tx, context, request.customers))
     return _send_list(tx, context, row)
 
 
@@ -74,7 +75,7 @@ def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -
         added = files.PriceLineParser(row.currency, None).parse(request.cells)
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
-    lines = {files.get_line_key(line): line for line in (*tx.price_lists.list_lines(row.list_id), added)}
+    lines = {files.get_line_key(line): line for line in (*tx.table(PriceListTable).list_lines(row.list_id), added)}
     return _send_list(
         tx, context, _save_lines(tx, context, row.name, row.currency, row.tax_included, [*lines.values()])
     )
@@ -88,9 +89,9 @@ def remove_list(
     if request.updated_at_ms not in (None, row.version):
         raise NodeError("This price list has changed in the meantime. Check it and try again.")
     if request.line is None:
-        tx.price_lists.delete(row.list_id)
+        tx.table(PriceListTable).delete(row.list_id)
     elif 1 <= request.line <= row.line_count:
-        lines = tx.price_lists.list_lines(row.list_id)
+        lines = tx.table(PriceListTable).list_lines(row.list_id)
         del lines[request.line - 1]
         _save_lines(tx, context, row.name, row.currency, row.tax_included, lines)
     else:
@@ -103,7 +104,7 @@ def list_lists(tx: Transaction, context: NodeContext, request: ListPriceLists) -
     """Return this member's lists, and those that it has received for itself."""
     own_id, names = context.member_id, _load_customer_names(tx, context)
     return PriceListOverview(
-        build_views(tx, context, tx.price_lists.list_by_seller(own_id), as_seller=True),
+        build_views(tx, context, tx.table(PriceListTable).list_by_seller(own_id), as_seller=True),
         build_views(tx, context, contracts.list_customer_lists(tx, own_id, own_id), as_seller=False),
         sorted(
             (PriceListCustomer(key.hex(), name) for key, name in names.items()), key=lambda row: row.name.casefold()
@@ -114,7 +115,7 @@ def list_lists(tx: Transaction, context: NodeContext, request: ListPriceLists) -
 
 def show_list(tx: Transaction, context: NodeContext, request: GetPriceList) -> PriceListPage:
     """Return a page of a list's lines. Raises NotFoundError."""
-    row, table, code = _require_list(tx, context, request.name), tx.price_lists, request.code.strip()
+    row, table, code = _require_list(tx, context, request.name), tx.table(PriceListTable), request.code.strip()
     if code:
         skus = ("" if code == files.ALL_PRODUCTS else code, *table.find_skus(row.list_id, code))
         lines = {position: line for sku in skus for position, line in table.find_lines(row.list_id, sku).items()}
@@ -131,7 +132,7 @@ def check_list(tx: Transaction, context: NodeContext, request: CheckPriceList) -
     """Compare a list with this member's catalog. Raises NotFoundError."""
     row = _require_list(tx, context, request.name)
     lines_by_sku: defaultdict[str, list[PriceLine]] = defaultdict(list)
-    for line in tx.price_lists.list_lines(row.list_id):
+    for line in tx.table(PriceListTable).list_lines(row.list_id):
         lines_by_sku[line.sku].append(line)
     skus_by_reason: defaultdict[str, list[str]] = defaultdict(list)
     # Listings are stored in the order of their keys' hashes, so this reads each chunk once.
@@ -178,7 +179,7 @@ def export_customer_list(
 
 
 def _export(tx: Transaction, row: PriceListRow) -> PriceListFile:
-    return PriceListFile(files.write_csv(row, tx.price_lists.list_lines(row.list_id)), row.line_count)
+    return PriceListFile(files.write_csv(row, tx.table(PriceListTable).list_lines(row.list_id)), row.line_count)
 
 
 def build_views(
@@ -186,7 +187,7 @@ def build_views(
 ) -> list[PriceListView]:
     """Describe price lists. Only their seller sees who the customers are."""
     catalog, names = CatalogReader(tx, context), _load_customer_names(tx, context) if as_seller else {}
-    accounts = tx.trade_accounts.list_by_seller(context.member_id) if as_seller else ()
+    accounts = tx.table(TradeAccountTable).list_by_seller(context.member_id) if as_seller else ()
     group_sizes = Counter(account.price_list for account in accounts if account.status == AccountStatus.APPROVED)
     return [
         PriceListView(
@@ -198,7 +199,7 @@ def build_views(
             row.version if as_seller else min(row.version, context.env.now_ms()),
             [
                 PriceListCustomer(customer_id.hex(), names[customer_id])
-                for customer_id in (tx.price_lists.list_customers(row.list_id) if as_seller else ())
+                for customer_id in (tx.table(PriceListTable).list_customers(row.list_id) if as_seller else ())
                 if customer_id in names
             ],
             group_sizes[row.name],
@@ -208,7 +209,7 @@ def build_views(
 
 
 def _require_list(tx: Transaction, context: NodeContext, name: str) -> PriceListRow:
-    row = tx.price_lists.get(context.member_id, " ".join(name.split()))
+    row = tx.table(PriceListTable).get(context.member_id, " ".join(name.split()))
     if row is None:
         raise NotFoundError("There is no price list named '{name}'.", name=truncate_input(name))
     return row
@@ -238,9 +239,9 @@ def _save_lines(
             price_lists.check_part(part)
     except ProtocolError as error:
         raise InvalidInputError("Cannot publish: {detail}.", detail=error.detail, code=error.reason.value) from error
-    previous = tx.price_lists.get(context.member_id, name)
+    previous = tx.table(PriceListTable).get(context.member_id, name)
     version = max(context.env.now_ms(), 0 if previous is None else previous.version + 1)
-    return tx.price_lists.save(context.member_id, name, version, currency, tax_included, lines)
+    return tx.table(PriceListTable).save(context.member_id, name, version, currency, tax_included, lines)
 
 
 def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> tuple[PriceListView, PostCommit]:
@@ -252,7 +253,9 @@ def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> tupl
 def _load_customer_names(tx: Transaction, context: NodeContext) -> dict[bytes, str]:
     """Return the names of the other members and of the companies with a trade account, by customer ID."""
     catalog = CatalogReader(tx, context)
-    names = {account.customer_id: account.name for account in tx.trade_accounts.list_by_seller(context.member_id)}
+    names = {
+        account.customer_id: account.name for account in tx.table(TradeAccountTable).list_by_seller(context.member_id)
+    }
     names |= {member: catalog.get_member_name(member) for member in catalog.list_member_ids(include_hidden=True)}
     names.pop(context.member_id, None)
     return names

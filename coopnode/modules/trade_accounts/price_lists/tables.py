@@ -5,13 +5,13 @@ A list's lines are stored once, however many customers it has.
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
+from coopnode.storage.module_table import ModuleTable
 
 _LINE_COLUMNS = ", ".join(PriceLine._fields)
 
@@ -38,11 +38,8 @@ class PriceListMessageRow(NamedTuple):
     part: int
 
 
-class PriceListTable:
+class PriceListTable(ModuleTable):
     """Access to `price_lists` and the `price_list_*` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def get(self, seller: bytes, name: str) -> PriceListRow | None:
         """Return a seller's price list, or None."""

@@ -14,7 +14,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import suppliers, transfer, users
-from coopnode.modules.companies.tables import CompanyRole, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.punchout import connections
 from coopnode.modules.punchout.models import PunchOutError
 from coopnode.modules.trade_accounts import accounts, views
@@ -24,6 +24,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     GetCustomer,
     IssueMonthlyInvoice,
 )
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.trade_accounts import TradeMessageType
 from coopnode.sales.guests.rpc_schemas import BlockBuyer
@@ -54,7 +55,9 @@ def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
 def list_suppliers(env: CompanyEnvironment) -> list[Any]:
     customer_id = env.company.customer_id
     return env.call(
-        lambda tx, context: views.build_account_list(tx, context, tx.trade_accounts.list_by_customer(customer_id))
+        lambda tx, context: views.build_account_list(
+            tx, context, tx.table(TradeAccountTable).list_by_customer(customer_id)
+        )
     ).accounts
 
 
@@ -134,7 +137,7 @@ def test_export_brings_no_terms_and_a_new_key_revokes_it(env: CompanyEnvironment
     thief = import_on(env, site, archive)
 
     def confirm_own_move(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
-        mailbox, (row,) = MessageBox(tx, context), tx.trade_accounts.list_by_customer(env.company.customer_id)
+        mailbox, (row,) = MessageBox(tx, context), tx.table(TradeAccountTable).list_by_customer(env.company.customer_id)
         accounts.send_instruction(mailbox, row, TradeMessageType.CONFIRM, candidate=context.member_id)
         return None, mailbox.post_commit
 
@@ -222,7 +225,7 @@ def test_requests_invitations_and_punchout_secret_end_with_the_role(env: Company
         env.call(users.remove_user, account_id, RITA)
     else:
         env.call(set_roles, ADMIN, RITA, CompanyRole.ACCOUNTS_PAYABLE)
-    rows = env.call(lambda tx, _: tx.companies.list_users(account_id))
+    rows = env.call(lambda tx, _: tx.table(CompanyTable).list_users(account_id))
     assert [row.email for row in rows if row.user_id is None] == ["new@example.org"]
     with pytest.raises(NodeError, match="already been decided"):
         env.decide(ADMIN, purchase)

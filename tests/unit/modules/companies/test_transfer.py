@@ -18,6 +18,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import registration, spend, transfer
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import loading
 from coopnode.sales.orders.operations import load_order
@@ -92,9 +93,9 @@ def test_company_moves_with_its_key_history_and_invoices(env: CompanyEnvironment
     assert moved.company.home_sequence > env.company.home_sequence
     with pytest.raises(NodeError, match="already has an account"):
         moved.act(transfer.import_company, moved.user_ids[RITA], archive)
-    (invitation,) = moved.call(lambda tx, _context: tx.companies.list_invitations(RITA))
+    (invitation,) = moved.call(lambda tx, _context: tx.table(CompanyTable).list_invitations(RITA))
     assert invitation.order_limit_minor == 1_000
-    purchases = moved.call(lambda tx, _context: tx.companies.list_purchases(moved.company.account_id))
+    purchases = moved.call(lambda tx, _context: tx.table(CompanyTable).list_purchases(moved.company.account_id))
     assert [row.status for row in purchases] == ["withdrawn", "ordered", "ordered", "ordered"]
 
     assert moved.buy_flour(ADMIN, 1, cost_center="Bar").purchase_order_number == "PO-00005"

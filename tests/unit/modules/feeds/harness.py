@@ -23,9 +23,10 @@ from coopnode.modules.feeds.operations import get_feed_log
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.modules.feeds.scheduler import FeedScheduler
-from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleStatus
-from coopnode.node.job_kinds import get_job_kind
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleStatus, FeedSaleTable
 from coopnode.node.job_runner import JobRunner
+from coopnode.node.registry import get_job_kind
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC
@@ -100,9 +101,9 @@ class FeedHarness:
 
     def last_sale(self, sku: str) -> FeedSaleRow:
         """Return the most recent sale of a SKU."""
-        origin = self.context.database.read(lambda tx: tx.feeds.get_origin(sku))
+        origin = self.context.database.read(lambda tx: tx.table(FeedTable).get_origin(sku))
         assert origin is not None
-        sales = self.context.database.read(lambda tx: tx.feed_sales.list_recent(origin[0], 100))
+        sales = self.context.database.read(lambda tx: tx.table(FeedSaleTable).list_recent(origin[0], 100))
         return next(item for item in sales if item.sku == sku)
 
     async def run_feed(self, name: str = "till", **options: bool) -> FeedRunResult:

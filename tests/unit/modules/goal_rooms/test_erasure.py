@@ -13,6 +13,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import guest_links, guests
 from coopnode.modules.goal_rooms.rpc_schemas import EraseRoomGuest
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
@@ -122,5 +123,7 @@ def test_guest_rooms_expire_and_members_rooms_do_not(rooms: RoomEnvironment) -> 
 
 def test_erased_room_still_counts_toward_the_hourly_quota(rooms: RoomEnvironment) -> None:
     rooms.post.execute("bakery", rpc(EraseRoomGuest), room=open_guest_room(rooms)["room"], guest=TYPED[0])
-    counts = [rooms.net[name].context.database.read(lambda tx: tx.goal_rooms.count_guest_rooms(0)) for name in NAMES]
+    counts = [
+        rooms.net[name].context.database.read(lambda tx: tx.table(GoalRoomTable).count_guest_rooms(0)) for name in NAMES
+    ]
     assert counts == [1, 0, 0]

@@ -9,6 +9,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.goal_rooms import files
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment
 
@@ -22,7 +23,9 @@ def download(room_env: RoomEnvironment, name: str, room: str) -> bytes:
 
 def count_parts(room_env: RoomEnvironment, name: str, room: str) -> int:
     return len(
-        room_env.net[name].context.database.read(lambda tx: tx.goal_rooms.get_file_part_ids(bytes.fromhex(room)))
+        room_env.net[name].context.database.read(
+            lambda tx: tx.table(GoalRoomTable).get_file_part_ids(bytes.fromhex(room))
+        )
     )
 
 

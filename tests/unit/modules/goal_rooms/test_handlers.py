@@ -16,7 +16,7 @@ from coopnode.modules.goal_rooms import incoming_entry_limits
 from coopnode.modules.goal_rooms import service as room_service
 from coopnode.modules.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.modules.goal_rooms.service import DecodedRoomEntry
-from coopnode.modules.goal_rooms.tables import StoredRoomEntry
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.goal_rooms import changes, entry
@@ -57,7 +57,7 @@ def send_entries(room_env: RoomEnvironment, name: str, to: str, room: str, *entr
     def send(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
         mailbox = MessageBox(tx, context)
         thread_id = room_handlers.derive_thread_id(room_id, context.member_id, member_id, context.env.now_ms())
-        tx.goal_rooms.set_thread_cursor(thread_id, room_id, MAX_INT64)  # Skip the sender's own handler.
+        tx.table(GoalRoomTable).set_thread_cursor(thread_id, room_id, MAX_INT64)  # Skip the sender's own handler.
         mailbox.send(
             entry.ROOM_ENTRY_KIND,
             {"room": room_id, "entries": rows},
@@ -296,8 +296,8 @@ def test_removal_applies_before_its_parents_arrive(room_env: RoomEnvironment) ->
     room_env.perform("bakery", room, "remove_participant", {"participant": "heat", "reason": "too dear"})
     room_env.post.is_lost = lambda source, target: False
     (*_, last) = room_env.net["bakery"].context.database.read(room_service.load_room, bytes.fromhex(room))[1].order
-    stored = room_env.net["bakery"].context.database.read(lambda tx: tx.goal_rooms.get_entry(last.entry_id))
-    room_env.net["solar"].context.write(lambda tx: tx.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
+    stored = room_env.net["bakery"].context.database.read(lambda tx: tx.table(GoalRoomTable).get_entry(last.entry_id))
+    room_env.net["solar"].context.write(lambda tx: tx.table(GoalRoomTable).add_entry(bytes.fromhex(room), stored, 0))
     room_env.net.offline.add("bakery")
     room_env.perform("solar", room, "comment", {"text": CANARY})
     assert not room_env.has_text_on_disk("heat", CANARY)
@@ -428,7 +428,7 @@ def test_room_without_its_first_entry_has_a_size_limit(
     for number, error in enumerate(["", "", "has not arrived yet"]):
         flood = sign_raw_entry(room_env, "bakery", room, f"{number}" * 300, [later.entry_id])
         assert error in send_entries(room_env, "bakery", "expert", room, flood)
-    stored = context.database.read(lambda tx: tx.goal_rooms.list_entries(room_id))
+    stored = context.database.read(lambda tx: tx.table(GoalRoomTable).list_entries(room_id))
     send_entries(
         room_env,
         "bakery",
@@ -443,7 +443,7 @@ def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> Non
     """The buyer sends the first entries to a member and never invites them."""
     room = room_env.open_room("bakery", "solar")
     context, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
-    stored = context.database.read(lambda tx: tx.goal_rooms.list_entries(room_id))
+    stored = context.database.read(lambda tx: tx.table(GoalRoomTable).list_entries(room_id))
     send_entries(
         room_env,
         "bakery",
@@ -452,13 +452,13 @@ def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> Non
         *(DecodedRoomEntry(entry.decode_entry(row.data), row.content) for row in stored),
     )
     expert = room_env.net["expert"].context.database
-    assert expert.read(lambda tx: tx.goal_rooms.has_room(room_id))
+    assert expert.read(lambda tx: tx.table(GoalRoomTable).has_room(room_id))
     assert room_env.net.run_operation("expert", rpc(ListRooms))["rooms"] == []
     extra = sign_raw_entry(room_env, "bakery", room, "And this", get_tips(room_env, "bakery", room))
     assert "no one on this node was invited" in send_entries(room_env, "bakery", "expert", room, extra)
     room_env.net.clock.tick(31 * 24 * 60)
     room_env.post.run_maintenance("expert")
-    assert not expert.read(lambda tx: tx.goal_rooms.has_room(room_id))
+    assert not expert.read(lambda tx: tx.table(GoalRoomTable).has_room(room_id))
 
 
 # Requests for missing entries
@@ -499,7 +499,7 @@ def test_nonexistent_parents_do_not_starve_real_missing_entries(
     missing = sign_raw_entry(room_env, "solar", room, "At last", get_tips(room_env, "solar", room))
     context = room_env.net["solar"].context
     stored = StoredRoomEntry(missing.entry.entry_id, missing.entry.signed.to_bytes(), missing.payload)
-    context.write(lambda tx: tx.goal_rooms.add_entry(bytes.fromhex(room), stored, 0))
+    context.write(lambda tx: tx.table(GoalRoomTable).add_entry(bytes.fromhex(room), stored, 0))
     invented = [bytes([number]) * 32 for number in range(12)]
     send_entries(room_env, "solar", "bakery", room, sign_raw_entry(room_env, "solar", room, "Never seen", invented))
     send_entries(

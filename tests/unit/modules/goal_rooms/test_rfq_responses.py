@@ -17,6 +17,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     RespondToRfq,
 )
 from coopnode.modules.rfqs import responses as rfq_responses
+from coopnode.modules.rfqs.tables import RfqResponseTable
 from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -137,7 +138,7 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     assert (notification.body["kind"], notification.body["event"]) == ("rfq", "responded")
     assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
-    context.database.write(lambda tx: tx.rfq_responses.delete_before(2**53))
+    context.database.write(lambda tx: tx.table(RfqResponseTable).delete_before(2**53))
     due = context.database.read(get_due_notifications, context, "http://bakery", DeliveryChannel.WEBHOOK)
     assert due == []
 
@@ -243,8 +244,8 @@ def test_deferred_response_is_posted_to_the_room_exactly_once(
     assert [item["text"] for item in room_env.view_room("bakery", room)["messages"]] == ["Panels"]
 
     context = room_env.net["solar"].context
-    (sent,) = context.database.read(lambda tx: tx.rfq_responses.list_all())
-    context.write(lambda tx: tx.rfq_responses.set_room(sent.thread_id, None))
+    (sent,) = context.database.read(lambda tx: tx.table(RfqResponseTable).list_all())
+    context.write(lambda tx: tx.table(RfqResponseTable).set_room(sent.thread_id, None))
     room_env.perform("bakery", room, "comment", {"text": "Hello"})
     assert len(room_env.view_room("bakery", room)["messages"]) == 2, (
         "the offer is not repeated after the database loses track of it"

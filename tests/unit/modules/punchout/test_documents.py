@@ -14,12 +14,13 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.integrations.deliveries import SignedRequest
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import registration, transfer
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout import carts, connections, cxml_reader, notices, purchase_orders
 from coopnode.modules.punchout.connections import ConnectionSettings
 from coopnode.modules.punchout.models import PunchOutError
-from coopnode.modules.punchout.tables import PunchOutConnectionRow
-from coopnode.node.job_kinds import get_job_kind
+from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
 from coopnode.node.job_runner import record_result
+from coopnode.node.registry import get_job_kind
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support import cxml
 from tests.support.companies import get_user
@@ -204,7 +205,7 @@ def test_documents_are_retried_unchanged_and_in_order(env: CompanyEnvironment) -
     bodies.append(attempt(env, OK.replace(b"200", b"401")))
     env.shop.net.clock.tick(24 * 60)
     assert attempt(env, OK) is None, "a 4xx status is final, and the ship notice keeps waiting"
-    env.call(lambda tx, _context: tx.punchout.requeue(env.company.account_id))
+    env.call(lambda tx, _context: tx.table(PunchOutTable).requeue(env.company.account_id))
     bodies.append(attempt(env, OK))
     assert len(set(bodies)) == 1
     assert b"<ShipNoticeRequest>" in (attempt(env, OK) or b"")
@@ -225,7 +226,10 @@ def test_settings_are_checked_and_deleted_with_the_company(env: CompanyEnvironme
     env.call(lambda tx, _context: registration.save_cost_center(tx, env.company.account_id, "K7"))
     charge = '<Distribution><Accounting><AccountingSegment id="K7"/></Accounting></Distribution></ItemOut>'
     send(env, write_items(env).replace("</ItemOut>", charge, 1))
-    assert env.call(lambda tx, _context: tx.companies.find_purchase(env.company.account_id, 1)).cost_center == "K7"
+    assert (
+        env.call(lambda tx, _context: tx.table(CompanyTable).find_purchase(env.company.account_id, 1)).cost_center
+        == "K7"
+    )
     env.act(transfer.close_company, env.user_ids[ADMIN])
     with pytest.raises(PunchOutError, match="Wrong identity"):
         env.call(connections.authenticate, cxml.IDENTITY, cxml.SECRET)

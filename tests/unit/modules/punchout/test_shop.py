@@ -12,9 +12,11 @@ import pytest
 from aiohttp import web
 from lxml import html
 
+from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout import connections
+from coopnode.modules.punchout.tables import PunchOutTable
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.cart.models import decode_cart
@@ -63,10 +65,10 @@ async def change_connection(shop: RunningNode, identity: str = cxml.IDENTITY, **
     """Store settings that the form would refuse."""
 
     def change(tx: Transaction) -> None:
-        company = tx.companies.get_user(tx.buyer_users.find("admin@canteen.example").user_id)  # type: ignore[union-attr]
-        connection = tx.punchout.get_connection(company.account_id)  # type: ignore[union-attr]
+        company = tx.table(CompanyTable).get_user(tx.buyer_users.find("admin@canteen.example").user_id)  # type: ignore[union-attr]
+        connection = tx.table(PunchOutTable).get_connection(company.account_id)  # type: ignore[union-attr]
         assert connection is not None
-        tx.punchout.save_connection(replace(connection, identity=identity, **fields))
+        tx.table(PunchOutTable).save_connection(replace(connection, identity=identity, **fields))
 
     await shop.node.write(change)
 
@@ -252,12 +254,12 @@ async def test_oci_session_returns_the_cart_to_the_hook_url(admin: BuyerBrowser)
 
 async def test_session_and_order_use_the_contract_price(admin: BuyerBrowser) -> None:
     shop, mill = admin.shop, admin.shop.node.context.member_id.hex()
-    (connection,) = await shop.node.read(lambda tx: tx.punchout.list_connections(cxml.IDENTITY))
-    company = await shop.node.read(lambda tx: tx.companies.get(connection.account_id))
+    (connection,) = await shop.node.read(lambda tx: tx.table(PunchOutTable).list_connections(cxml.IDENTITY))
+    company = await shop.node.read(lambda tx: tx.table(CompanyTable).get(connection.account_id))
     assert company is not None
     own_id = shop.node.context.member_id
     account = TradeAccountRow(own_id, company.customer_id, own_id, "Canteen", "approved", "Canteen")
-    await shop.node.write(lambda tx: tx.trade_accounts.save(account))
+    await shop.node.write(lambda tx: tx.table(TradeAccountTable).save(account))
     await shop.node.execute(ImportPriceList("Canteen", [PriceLine("1233244", 1, 177)], "EUR"))
     visitor, location = await start(
         shop, "create", "<SelectedItem><ItemID><SupplierPartID>1233244</SupplierPartID></ItemID></SelectedItem>"

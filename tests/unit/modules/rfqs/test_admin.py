@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.rfqs.tables import RfqResponseRow
+from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.support.rpc import rpc
@@ -45,7 +45,7 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     key = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))[0]["rfqs"][0]["key"]
     thread_id = rfq_response.derive_response_thread_id(context.member_id, expert, key)
     member_id = RfqResponseRow(thread_id, context.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
-    await bakery.node.write(lambda tx: tx.rfq_responses.save(member_id))
+    await bakery.node.write(lambda tx: tx.table(RfqResponseTable).save(member_id))
     assert "1 response to your requests" in parse_page(await member.get("/admin")).text
     page = parse_page(await member.get("/admin/rfqs")).text
     assert "Let us see" in page

@@ -1,6 +1,7 @@
 """Short simulator scenarios for mutation testing.
 
-`python -m tests.unit.modules.simulator.quick` prints each violation and exits with 1 if there is any. Named scenarios run
+`python -m tests.unit.modules.simulator.quick` prints each violation and exits with 1 if there is any. Named scenarios
+run
 first, `--seed N` changes the seed, and `--json` prints one JSON line per violation plus a final summary for the
 mutation runner.
 """

@@ -19,7 +19,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import transfer, users
-from coopnode.modules.companies.tables import PurchaseStatus
+from coopnode.modules.companies.tables import CompanyTable, PurchaseStatus
 from coopnode.modules.standing_orders import operations
 from coopnode.modules.standing_orders.rpc_schemas import (
     ChangeStandingOrder,
@@ -27,8 +27,9 @@ from coopnode.modules.standing_orders.rpc_schemas import (
     EditStandingOrder,
     ListStandingOrders,
 )
+from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node import periodic_tasks
-from coopnode.node.job_kinds import get_job_kind
+from coopnode.node.registry import get_job_kind
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -226,7 +227,7 @@ def test_deleting_the_account_ends_it(site: Site) -> None:
     export = site.company.call(personal_data.export_account, site.company.call(get_user, CLARA))
     assert export.standing_orders[0].shipping_address == site.view().shipping_address is not None
     site.company.act(personal_data.delete_account, site.user_id)
-    assert site.company.call(lambda tx, _: tx.standing_orders.list_due(2**60, 0, 10)) == []
+    assert site.company.call(lambda tx, _: tx.table(StandingOrderTable).list_due(2**60, 0, 10)) == []
 
 
 @pytest.mark.parametrize("is_recovered", [True, False], ids=["seller returns the order", "seller is off until later"])
@@ -291,7 +292,9 @@ def test_company_needs_approval_each_time_and_pauses_without_its_user(site: Site
     company.act(operations.repeat_checkout, purchase.cart_id, CreateStandingOrder(""), site.user_id)
     assert site.run_at("2027-03-27 10:00Z")[0][0] == RITA
     site.run_at("2027-03-29 06:00Z")
-    pending = company.call(lambda tx, _: tx.companies.list_purchases(purchase.account_id, PurchaseStatus.PENDING))
+    pending = company.call(
+        lambda tx, _: tx.table(CompanyTable).list_purchases(purchase.account_id, PurchaseStatus.PENDING)
+    )
     assert (len(pending), site.list_sales()) == (2, [])
     company.decide(ABE, max(pending, key=lambda row: row.number))
     assert [order["purchase_order_number"] for order in company.list_sales()] == ["BLANKET-7"]

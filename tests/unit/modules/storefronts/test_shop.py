@@ -27,7 +27,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetSection,
     SetStorefront,
 )
-from coopnode.modules.storefronts.tables import LicenseRequestRow
+from coopnode.modules.storefronts.tables import LicenseRequestRow, StorefrontTable
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.sales.cart.models import decode_cart
 from coopnode.sales.orders.rpc_schemas import (
@@ -285,7 +285,9 @@ async def test_statistics(mill: RunningNode, member: AdminSession, monkeypatch: 
     await guest.check_out()
     await mill.get(f"/shop/{own_id}/lane/embed")
     database = mill.node.context.database
-    await wait_until(lambda: any(row[2] for row in database.read(lambda tx: tx.storefronts.list_views("lane"))))
+    await wait_until(
+        lambda: any(row[2] for row in database.read(lambda tx: tx.table(StorefrontTable).list_views("lane")))
+    )
     (month,) = (await mill.perform(rpc(GetStorefront), storefront="lane"))["months"]
     assert (month["visits"], month["embed_views"], month["orders"], month["earnings"]) == (3, 1, 1, [])
     assert "Embed views" in (await member.get("/admin/storefronts/lane")).text
@@ -382,7 +384,7 @@ async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: Adm
 async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSession) -> None:
     corner = bytes.fromhex((await member_ids(mill))[CORNER])
     request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
-    await mill.node.write(lambda tx: tx.storefronts.save_license_request(request))
+    await mill.node.write(lambda tx: tx.table(StorefrontTable).save_license_request(request))
     assert "1 member wants to list your products" in parse_page(await member.get("/admin")).text
     assert "Yours?" in parse_page(await member.get("/admin/storefronts")).text
     assert "All members" in parse_page(await member.get("/admin/storefronts")).text, "the unnamed license has a label"

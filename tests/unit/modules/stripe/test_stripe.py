@@ -16,8 +16,8 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.modules.stripe import account as stripe_account
 from coopnode.modules.stripe import gateway as stripe_gateway
 from coopnode.modules.stripe.models import StripeCallError
-from coopnode.node.job_kinds import get_job_kind
 from coopnode.node.job_runner import JobRunner
+from coopnode.node.registry import get_job_kind
 from coopnode.node.rpc_schemas import DiscardJobs
 from coopnode.sales.payments import recording
 from coopnode.sales.payments.rpc_schemas import (

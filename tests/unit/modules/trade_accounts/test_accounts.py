@@ -23,7 +23,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     ListCustomers,
     ListSuppliers,
 )
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.estimate import estimate_cart
 from coopnode.sales.cart.models import CartItem, ShoppingCart
@@ -124,7 +124,7 @@ def test_moves_of_unknown_companies_are_limited(env: OrderEnvironment, monkeypat
     anna = env.net["anna"]
     for number in range(3):
         run_on_bert(env, partial(accounts.announce_move, seller=anna.member_id, company=create_credentials(number)))
-    assert len(anna.context.database.read(lambda tx: tx.trade_accounts.list_by_seller(anna.member_id))) == 2
+    assert len(anna.context.database.read(lambda tx: tx.table(TradeAccountTable).list_by_seller(anna.member_id))) == 2
 
 
 def test_unanswered_application_is_erased_after_90_days(env: OrderEnvironment) -> None:

@@ -10,7 +10,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.rpc_schemas import GetCustomer, ListSuppliers, SetCustomerTerms
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices.operations import load_document_file
 from coopnode.sales.orders.rpc_schemas import ExportOrders
@@ -37,7 +37,7 @@ def open_account(
         return None, mailbox.post_commit
 
     def approve(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
-        mailbox, account = MessageBox(tx, context), tx.trade_accounts.get(seller_id, customer_id)
+        mailbox, account = MessageBox(tx, context), tx.table(TradeAccountTable).get(seller_id, customer_id)
         assert account is not None
         accounts.send_terms(mailbox, account._replace(**{"status": "approved", "currency": "EUR"} | terms))
         return None, mailbox.post_commit
@@ -49,7 +49,7 @@ def open_account(
 
 def load_account(env: OrderEnvironment, node: str, seller_id: bytes, customer_id: bytes) -> TradeAccountRow:
     """Return an account as one node stores it."""
-    account = env.net[node].context.database.read(lambda tx: tx.trade_accounts.get(seller_id, customer_id))
+    account = env.net[node].context.database.read(lambda tx: tx.table(TradeAccountTable).get(seller_id, customer_id))
     assert account is not None
     return account
 

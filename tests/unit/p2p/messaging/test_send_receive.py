@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.p2p.messaging import handlers as messaging_handlers
 from coopnode.p2p.messaging import send_receive
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.protocol.messaging import messages
+from coopnode.sales.orders.handlers import HANDLERS
 from coopnode.storage import RejectedValueError
 from coopnode.storage.tables.messages import MessageTable
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
@@ -143,7 +143,7 @@ def test_third_party_cannot_write_to_thread(
     assert deliver(market, "anna", envelope) == RejectionReason.NOT_A_PARTY
     assert market.view_order("anna", order)["status"] == "accepted"
     permissive_handler = MessageHandler(lambda *_: None, lambda *_: None, lambda _: None, lambda _: True)
-    monkeypatch.setitem(MESSAGE_HANDLERS.load(), "order", permissive_handler)
+    monkeypatch.setitem(HANDLERS, "order", permissive_handler)
     assert deliver(market, "anna", envelope) == RejectionReason.NOT_A_PARTY  # The thread ID alone excludes them.
 
 
@@ -211,7 +211,7 @@ def test_message_and_its_effects_are_stored_atomically(
     market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The recipient crashes while replying. The sender gets no receipt and retries."""
-    handler = MESSAGE_HANDLERS.load()["order"]
+    handler = HANDLERS["order"]
 
     def crash(box: MessageBox, thread_id: bytes) -> None:
         handler.handle_thread(box, thread_id)
@@ -219,7 +219,7 @@ def test_message_and_its_effects_are_stored_atomically(
             raise KeyboardInterrupt
 
     monkeypatch.setitem(
-        messaging_handlers.MESSAGE_HANDLERS.load(),
+        HANDLERS,
         "order",
         MessageHandler(handler.validate, crash, handler.process_pending, handler.should_resend),
     )

@@ -10,6 +10,8 @@ import pytest
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import ListInventory, SetStock
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.sales.orders import buyer_automation, reservations
@@ -207,14 +209,14 @@ def test_each_sale_is_reported_to_the_source_feed_once(order_env: OrderEnvironme
 
     def assign_to_feed(tx: Transaction) -> None:
         tx.pending_edits.add_to_draft([(LISTING, b"flour", b"")])
-        tx.feeds.claim_draft("till")
-        tx.feeds.set_remote_ids("till", {"flour": "product 7"})
+        tx.table(FeedTable).claim_draft("till")
+        tx.table(FeedTable).set_remote_ids("till", {"flour": "product 7"})
         tx.pending_edits.begin_draft()
 
     def get_stock_changes() -> list[int]:
         return [
             item.quantity_change
-            for item in reversed(context.database.read(lambda tx: tx.feed_sales.list_recent("till", 10)))
+            for item in reversed(context.database.read(lambda tx: tx.table(FeedSaleTable).list_recent("till", 10)))
         ]
 
     context.write(assign_to_feed)

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.sales.orders.handlers import HANDLERS
 from coopnode.sales.orders.seller_automation import QUOTE_TTL_MS
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
@@ -82,7 +82,7 @@ def test_clock_skew_of_a_day_has_no_effect(order_env: OrderEnvironment, days: in
 def test_order_with_a_full_thread_does_not_block_others(
     order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    context, handler = order_env.net["anna"].context, MESSAGE_HANDLERS.load()["order"]
+    context, handler = order_env.net["anna"].context, HANDLERS["order"]
     context.write(
         context.publisher.report_data_loss, context.member_id
     )  # Anna stops responding for 30 seconds, so both requests are deferred.
@@ -93,7 +93,7 @@ def test_order_with_a_full_thread_does_not_block_others(
             raise ProtocolError(RejectionReason.QUOTA, "the thread is full")
         handler.validate(message, first)
 
-    monkeypatch.setitem(MESSAGE_HANDLERS.load(), "order", replace(handler, validate=check))
+    monkeypatch.setitem(HANDLERS, "order", replace(handler, validate=check))
     order_env.net.clock.tick(1)
     order_env.post.run_maintenance()
     order_env.post.deliver_all()

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.feeds.writeback.tables import RETENTION_MS, FeedSaleStatus
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import RETENTION_MS, FeedSaleStatus, FeedSaleTable
 from coopnode.storage import Database, Transaction, open_database
 
 
@@ -17,8 +18,8 @@ def database(tmp_path: Path) -> Database:
 
     def fill(tx: Transaction) -> None:
         tx.pending_edits.add_to_draft([("listing", b"bread", b"x"), ("listing", b"salt", b"x")])
-        tx.feeds.claim_draft("shop")
-        tx.feeds.set_remote_ids("shop", {"bread": "1/2", "salt": "3"})
+        tx.table(FeedTable).claim_draft("shop")
+        tx.table(FeedTable).set_remote_ids("shop", {"bread": "1/2", "salt": "3"})
 
     database.write(fill)
     return database
@@ -26,25 +27,25 @@ def database(tmp_path: Path) -> Database:
 
 def test_sale_is_recorded_once(database: Database) -> None:
     def sell(tx: Transaction) -> list[bool]:
-        results = [tx.feed_sales.add("order 1", "bread", "", -change, 5) for change in (2, 2, 9)]
-        return [*results, tx.feed_sales.add("order 2", "mine", "", -1, 5)]
+        results = [tx.table(FeedSaleTable).add("order 1", "bread", "", -change, 5) for change in (2, 2, 9)]
+        return [*results, tx.table(FeedSaleTable).add("order 2", "mine", "", -1, 5)]
 
     assert database.write(sell) == [True, True, True, False]
-    (sale,) = database.read(lambda tx: tx.feed_sales.list_recent("shop", 9))
+    (sale,) = database.read(lambda tx: tx.table(FeedSaleTable).list_recent("shop", 9))
     assert (sale.remote_id, sale.quantity_change, sale.status) == ("1/2", -2, FeedSaleStatus.PENDING)
 
 
 def test_reported_sale_is_deleted_after_retention_period(database: Database) -> None:
     def sell(tx: Transaction) -> None:
-        tx.feed_sales.add("old", "bread", "", -1, 5)
-        sale = tx.feed_sales.get("old")
+        tx.table(FeedSaleTable).add("old", "bread", "", -1, 5)
+        sale = tx.table(FeedSaleTable).get("old")
         assert sale is not None
-        tx.feed_sales.update(replace(sale, status=FeedSaleStatus.REPORTED, settled_ms=6))
-        assert tx.feed_sales.list_unreported("shop", 5)
-        assert not tx.feed_sales.list_unreported("shop", 6)
-        tx.feed_sales.add("next", "bread", "", -1, RETENTION_MS)
-        assert tx.feed_sales.get("old") is not None
-        tx.feed_sales.add("last", "bread", "", -1, RETENTION_MS + 7)
-        assert tx.feed_sales.get("old") is None
+        tx.table(FeedSaleTable).update(replace(sale, status=FeedSaleStatus.REPORTED, settled_ms=6))
+        assert tx.table(FeedSaleTable).list_unreported("shop", 5)
+        assert not tx.table(FeedSaleTable).list_unreported("shop", 6)
+        tx.table(FeedSaleTable).add("next", "bread", "", -1, RETENTION_MS)
+        assert tx.table(FeedSaleTable).get("old") is not None
+        tx.table(FeedSaleTable).add("last", "bread", "", -1, RETENTION_MS + 7)
+        assert tx.table(FeedSaleTable).get("old") is None
 
     database.write(sell)

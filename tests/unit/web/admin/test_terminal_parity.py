@@ -16,7 +16,7 @@ from tests.unit.web.harness import LocalCoop, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
 PACKAGE = Path(coopnode.__file__).parent
-PAGE_PACKAGES = ("web/admin", "web/rendering", "web/setup", "web/shop")
+PAGE_FILES = r"web/(admin|rendering|setup|shop)/|modules/.*/(admin|shop|account_pages|forms|panels)[/.]"
 NOT_CALLED_BY_PAGES = {
     "AcceptFeedChanges": "The feed page wakes the scheduler instead of waiting for the run.",
     "AddListing": "The product editor saves all variants of a product in one operation.",
@@ -60,8 +60,8 @@ NOT_CALLED_BY_PAGES = {
 }
 
 
-def read_words(*directories: str) -> set[str]:
-    paths = [path for directory in directories for path in (PACKAGE / directory).rglob("*.py")]
+def read_words(pattern: str) -> set[str]:
+    paths = [path for path in PACKAGE.rglob("*.py") if re.search(pattern, path.relative_to(PACKAGE).as_posix())]
     return {word for path in paths for word in re.findall(r"\w+", path.read_text())}
 
 
@@ -69,7 +69,7 @@ def test_every_operation_of_the_cli_is_used_by_a_page() -> None:
     schemas = "".join(path.read_text() for path in PACKAGE.rglob("*rpc_schemas.py"))
     operations = set(re.findall(r'class (\w+)\([^:]*?tag="', schemas))
     assert len(operations) > 200
-    assert (operations & read_words("cli")) - read_words(*PAGE_PACKAGES) - NOT_CALLED_BY_PAGES.keys() == set()
+    assert (operations & read_words(r"\bcli[/.]")) - read_words(PAGE_FILES) - NOT_CALLED_BY_PAGES.keys() == set()
     assert NOT_CALLED_BY_PAGES.keys() <= operations
 
 

@@ -13,6 +13,7 @@ import pytest
 from coopnode.modules.feeds import webhooks
 from coopnode.modules.feeds.models import FeedKind
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedWebhook
+from coopnode.modules.feeds.tables import FeedTable
 from tests.support.rpc import rpc
 from tests.unit.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
 from tests.unit.modules.feeds.harness import serve_http
@@ -58,7 +59,7 @@ async def test_signed_webhook_triggers_a_feed_run(node: RunningNode) -> None:
         headers = {"X-WC-Webhook-Signature": sign(secret, long)}
         assert (await node.request("POST", path, data=long, headers=headers)).status == 204
         async with asyncio.timeout(20):
-            while not (runs := await node.node.read(lambda tx: tx.feeds.list_runs("shop", 1))):  # noqa: ASYNC110
+            while not (runs := await node.node.read(lambda tx: tx.table(FeedTable).list_runs("shop", 1))):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
     assert '"trigger":"webhook"' in runs[0]
 

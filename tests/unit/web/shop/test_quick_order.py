@@ -12,7 +12,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList, ListPriceLists
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
+from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.cart import quick_order
 from coopnode.sales.orders.rpc_schemas import ListOrders
@@ -49,7 +49,9 @@ async def sign_in_company(shop: RunningNode, email: str = EMAIL, price_list: str
 
     def open_account(tx: Transaction) -> None:
         customer_id, own_id = create_company(tx, context, email)[0].customer_id, context.member_id
-        tx.trade_accounts.save(TradeAccountRow(own_id, customer_id, own_id, "Canteen", "approved", price_list, "EUR"))
+        tx.table(TradeAccountTable).save(
+            TradeAccountRow(own_id, customer_id, own_id, "Canteen", "approved", price_list, "EUR")
+        )
 
     await shop.node.write(open_account)
     await browser.sign_in(email)

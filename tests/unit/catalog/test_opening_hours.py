@@ -6,10 +6,10 @@ from datetime import datetime
 
 import pytest
 
+from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
-from coopnode.common import opening_hours
 
 LUCERNE = SearchLocation(470_500_000, 83_000_000)
 

@@ -1,0 +1,5 @@
+"""The operations of this package."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest("coopnode.accounts", operations={"users": ["user"], "audit": ["user"]})

@@ -1,0 +1,5 @@
+"""The jobs of this package."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest("coopnode.core", jobs={"isolation": ["block", "consensus", "gossip"]})

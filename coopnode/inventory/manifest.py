@@ -1,0 +1,15 @@
+"""The operations and jobs of this package."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest(
+    "coopnode.inventory",
+    operations={
+        "importers.operations": ["import"],
+        "operations": ["stock"],
+        "exporters.operations": ["stock"],
+        "bulk_actions": ["stock"],
+        "stock": ["stock"],
+    },
+    jobs={"product_states": ["price_change"]},
+)

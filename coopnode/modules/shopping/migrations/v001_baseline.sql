@@ -1,0 +1,19 @@
+-- Shopping lists.
+CREATE TABLE shopping_lists (
+    name TEXT PRIMARY KEY,
+    encoded TEXT NOT NULL,
+    updated_at_ms INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- The product last chosen for a shopping list line.
+CREATE TABLE shopping_preferences (
+    line_key TEXT PRIMARY KEY,
+    preference TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Reorder points per SKU.
+CREATE TABLE reorder_rules (
+    sku TEXT PRIMARY KEY,
+    reorder_point_milli INTEGER NOT NULL,
+    line TEXT NOT NULL
+) STRICT;

@@ -1,0 +1,16 @@
+"""The operations and jobs of this package."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest(
+    "coopnode.node",
+    operations={
+        "operations": ["backup", "profile", "publish", "status", "takeover"],
+        "succession.operations": ["coop"],
+        "job_operations": ["job"],
+    },
+    jobs={
+        "notifications.delivery": ["alert", "email", "notification_email", "notification_webhook", "sign_in_email"],
+        "http_jobs": ["punchout", "webhook"],
+    },
+)

@@ -1,0 +1,26 @@
+"""The hook for periodic work."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coopnode.common.features import Module
+from coopnode.core.hooks import Hook
+from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from coopnode.p2p.messaging.send_receive import MessageBox
+
+
+@Hook
+def run_maintenance(tx: Transaction, mailbox: MessageBox) -> None:
+    """Act on deadlines and delete expired data, in small batches. Disabled modules are called too.
+
+    A failure is undone and listed as a failed job.
+    """
+
+
+def run_module_maintenance(mailbox: MessageBox, module: Module) -> None:
+    """Run one module's `run_maintenance`, if it has one."""
+    for function in run_maintenance.load(lambda manifest: manifest is module):
+        function(mailbox.tx, mailbox)

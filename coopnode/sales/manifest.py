@@ -1,0 +1,23 @@
+"""The operations and messages of this package."""
+
+from coopnode.common.features import Manifest
+
+MANIFEST = Manifest(
+    "coopnode.sales",
+    operations={
+        "shipping.delivery_day_operations": ["delivery_days"],
+        "discounts.operations": ["discount"],
+        "guests.operations": ["guest"],
+        "invoices.operations": ["invoice", "order"],
+        "legal.operations": ["legal"],
+        "orders.operations": ["order", "outbox"],
+        "amendments.operations": ["order"],
+        "orders.pick_list": ["order"],
+        "orders.csv_export": ["order"],
+        "payments.operations": ["payment"],
+        "orders.saved_replies": ["saved_reply"],
+        "shipping.operations": ["shipping"],
+        "taxes.operations": ["tax"],
+    },
+    messages={"orders.handlers": ["order"]},
+)
