@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any, NoReturn
@@ -18,6 +19,7 @@ class LazyRoutes(web.AbstractResource):
 
     The application's own routes are tried first, and then the groups in the order in which they were registered.
     *create_routes* runs on a worker thread. While *condition* returns False, the routes do not exist.
+    A `*` in a prefix stands for one path segment.
     """
 
     def __init__(
@@ -27,7 +29,8 @@ class LazyRoutes(web.AbstractResource):
         condition: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         super().__init__()
-        self._prefixes, self._create_routes, self._condition = prefixes, create_routes, condition
+        self._prefixes = re.compile("|".join(map(re.escape, prefixes)).replace(r"\*", "[^/]+"))
+        self._create_routes, self._condition = create_routes, condition
         self._router: web.UrlDispatcher | None = None
 
     def _load(self) -> web.UrlDispatcher:
@@ -40,9 +43,7 @@ class LazyRoutes(web.AbstractResource):
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
         """Return the matching route, or else the methods that the request's path allows."""
-        if not request.rel_url.path_safe.startswith(self._prefixes) or (
-            self._condition and not await self._condition()
-        ):
+        if not self._prefixes.match(request.rel_url.path_safe) or (self._condition and not await self._condition()):
             return None, set()
         # The imports take hundreds of milliseconds, during which other requests must go on.
         router = await asyncio.to_thread(self._load) if self._router is None else self._router
