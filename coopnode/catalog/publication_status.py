@@ -8,19 +8,14 @@ from __future__ import annotations
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import AuthorFault, PublicationStatus, ReplicationStatus
 from coopnode.catalog.schemas import MemberSchema
-from coopnode.common.i18n import _, format_integer, ngettext, translate_message
+from coopnode.common.i18n import _, format_integer
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import HaltReason, PublisherPhase
-from coopnode.modules.feeds.tables import FeedTable
-from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.quota import AuthorQuota
 from coopnode.protocol.p2p.catalog_sync import describe_head_mismatch
 from coopnode.storage import Transaction
-
-MAX_SILENT_SALE_ATTEMPTS = 3
-"""Failed attempts to report a sale to a connected shop before the operator is warned."""
 
 
 def get_publication_status(tx: Transaction, context: NodeContext) -> PublicationStatus:
@@ -68,37 +63,6 @@ def get_replication_status(context: NodeContext, members: list[MemberSchema]) ->
         signed_records=sum(member.signed_records or 0 for member in others),
         database_bytes=context.database.get_size_bytes(),
     )
-
-
-def list_feed_warnings(tx: Transaction) -> list[str]:
-    """Return warnings about inventory feeds that need the operator's attention."""
-    warnings = []
-    for feed in tx.table(FeedTable).list_all():
-        if feed.pending_confirmation is not None:
-            text = _(
-                "Feed {name} is paused and needs confirmation: {reason} Check the source and, if it is correct, "
-                "run `coopnode feed accept {name}`.",
-                name=feed.name,
-                reason=translate_message(feed.last_error or ""),
-            )
-        elif feed.failures:
-            text = _(
-                "Feed {name} is failing: {reason}", name=feed.name, reason=translate_message(feed.last_error or "")
-            )
-        else:
-            continue
-        warnings.append(text)
-    for name, number, reason in tx.table(FeedSaleTable).list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
-        warnings.append(
-            ngettext(
-                "{name} has not been notified of {number} sale made here: {reason} It may oversell the item.",
-                "{name} has not been notified of {number} sales made here: {reason} It may oversell the items.",
-                number,
-                name=name,
-                reason=translate_message(reason or ""),
-            )
-        )
-    return warnings
 
 
 def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> list[str]:

@@ -6,15 +6,19 @@ A module (an optional feature) has its manifest in `coopnode/modules/<name>/__in
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cache
 from importlib import import_module
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Generic, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
 
 from coopnode.common.i18n import Message
+
+if TYPE_CHECKING:
+    from coopnode.common.config import NodeConfig
+    from coopnode.common.data_dir import DataDirectory
 
 T = TypeVar("T")
 NamesByFile = Mapping[str, Sequence[str]]
@@ -102,6 +106,8 @@ class Module(Manifest):
     """Catalog collections. It is active as soon as any member publishes a record in one."""
     order_fields: Sequence[str] = ()
     """Fields of order events that enable it."""
+    is_configured: Callable[[NodeConfig, DataDirectory], bool] = lambda _config, _data_dir: False
+    """Whether settings or files outside the database call for it, which enables it when the node starts."""
     menu: Sequence[MenuEntry] = ()
     panels: Sequence[str] = ()
     """The slots of other pages that it fills while it is active; see `web.rendering.panels`."""

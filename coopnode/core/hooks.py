@@ -53,3 +53,8 @@ class Hook(Generic[P, R]):
 @Hook
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name what others still expect of the module, such as "Open group buys: 2". It cannot be disabled until then."""
+
+
+@Hook
+def list_warnings(tx: Transaction) -> list[str]:
+    """Return what needs the operator's attention, for `coopnode status`."""

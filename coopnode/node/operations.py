@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import chain
+
 import msgspec
 
 from coopnode.catalog import publication_status
@@ -13,6 +15,7 @@ from coopnode.common.i18n import _
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import list_warnings
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
@@ -71,7 +74,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
         warnings=[
             *publication_status.list_quota_warnings(context, head),
             *(f"'{ballot.title}': {ballot.text}" for ballot in list_unconfirmed_ballots(tx, context)),
-            *publication_status.list_feed_warnings(tx),
+            *chain(*list_warnings.run(tx)),
             *_list_membership_warnings(context),
         ],
         faults=publication_status.list_author_faults(tx, catalog),

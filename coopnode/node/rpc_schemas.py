@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar
+from typing import ClassVar
 
-from msgspec import Meta, Struct
+from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
 from coopnode.catalog.schemas import (
@@ -313,76 +313,6 @@ class RestartNode(RpcRequest[Acknowledgment], tag="restart"):
 
 
 # Hosting
-
-
-MAX_TENANT_LIMIT = 100_000_000
-TenantLimit = Annotated[int, Meta(ge=1, le=MAX_TENANT_LIMIT)]
-
-
-class TenantSummary(Struct):
-    """A hosted seller's state. The optional fields are None unless the tenant's node is running."""
-
-    seller: str
-    member: str
-    name: str | None
-    status: str
-    is_member: bool | None
-    records: int | None
-    max_listings: int
-    disk_bytes: int
-    max_disk_mb: int
-    domains: tuple[str, ...]
-    memory_bytes: int | None
-
-
-class AddedTenant(Struct):
-    """A new hosted seller. The recovery key is not stored anywhere."""
-
-    seller: str
-    data_dir: str
-    member: str
-    recovery_key: str
-    state: str
-    admission: str
-
-
-class AddTenant(RpcRequest[AddedTenant], tag="host.add"):
-    """Create a node on this machine for a seller, and join it to the co-op."""
-
-    is_long_running: ClassVar[bool] = True
-    name: str
-    """The name in the seller's URL."""
-    shop_name: str = ""
-    is_associate: bool = False
-    passphrase: str | None = None
-    max_listings: TenantLimit | None = None
-    max_disk_mb: TenantLimit | None = None
-
-
-class CreateTenantLogin(RpcRequest[LoginLink], tag="host.login"):
-    """Create a login link for a tenant's admin pages; see `CreateLoginLink`."""
-
-    is_long_running: ClassVar[bool] = True
-    name: str
-    username: str = ""
-    is_invitation: bool = False
-
-
-class StartTenant(RpcRequest[Acknowledgment], tag="host.start"):
-    """Start a tenant's node, optionally with new limits."""
-
-    name: str
-    passphrase: str | None = None
-    max_listings: TenantLimit | None = None
-    max_disk_mb: TenantLimit | None = None
-    domains: tuple[str, ...] | None = None
-    """Replaces the domains that the tenant's storefronts may use."""
-
-
-class StopTenant(RpcRequest[Acknowledgment], tag="host.stop"):
-    """Stop a tenant's node."""
-
-    name: str
 
 
 class FailedJobView(Struct):

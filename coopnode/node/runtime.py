@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import partial
 from typing import Concatenate, ParamSpec, TypeVar
 
 from coopnode.accounts import audit
@@ -33,12 +33,12 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.core.supervision import TaskWork, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
-from coopnode.modules.feeds.tables import FeedTable
-from coopnode.modules.storefronts.domains import StorefrontDomains
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
+from coopnode.node.https.domains import ServedDomains
 from coopnode.node.https.manager import CertificateManager
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
+from coopnode.node.module_services import ModuleServices
 from coopnode.node.registry import get_job_kind
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
@@ -73,7 +73,6 @@ from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import StorageError, Transaction
 
 with lazy_imports():
-    from coopnode.modules.feeds import scheduler as feed_scheduler
     from coopnode.p2p import mdns
 
 P = ParamSpec("P")
@@ -117,7 +116,9 @@ class NodeRuntime:
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, get_job_kind)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
-        self.domains = StorefrontDomains(context, self.certificates)
+        self.services = ModuleServices(self)
+        self.domains = ServedDomains(self.services, self.certificates, is_hosted=bool(context.config.hosting_url))
+        self.get_worker_count: Callable[[], int] = lambda: 0
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
         self.reachability = ReachabilityService(self, self.delivery_loop.announce)
         self.settings, self.backups = SettingsService(context), BackupScheduler(context)
@@ -134,13 +135,6 @@ class NodeRuntime:
         self._address_tasks: set[asyncio.Future[None]] = set()
         self._dialer: PeerDialer | None = None
         self._discovery: mdns.MdnsDiscovery | None = None
-
-    @cached_property
-    def feeds(self) -> feed_scheduler.FeedScheduler:
-        """The scheduler of inventory feeds, which is loaded and started on first use."""
-        scheduler = feed_scheduler.FeedScheduler(self)
-        self._start_task("feeds", scheduler.run_forever)
-        return scheduler
 
     # Lifecycle
 
@@ -181,10 +175,9 @@ class NodeRuntime:
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
         )
         for name, work in tasks:
-            self._start_task(name, work)
-        if await self.read(lambda tx: tx.table(FeedTable).list_all()):
-            self.feeds.wake()
+            self.start_task(name, work)
         await self.start_coop_services()
+        await self.services.start()
 
     async def disconnect_peers(self) -> None:
         """Disconnect from peers and end long polls, while still serving buyers."""
@@ -200,6 +193,7 @@ class NodeRuntime:
 
     async def stop(self) -> None:
         """Disconnect, finish pending writes and release all resources."""
+        await self.services.stop()
         await self.disconnect_peers()
         await self.peer_bans.stop()
         await self.sync_scheduler.stop()
@@ -528,7 +522,7 @@ class NodeRuntime:
         if self._dialer is not None:
             self._dialer.wake()
 
-    def _start_task(self, name: str, work: TaskWork) -> None:
+    def start_task(self, name: str, work: TaskWork) -> None:
         """Run *work* until the node stops. Does nothing unless the node is running."""
         if self._is_running:
             self._tasks.append(self.context.tasks.start(name, work))

@@ -4,23 +4,35 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
+from coopnode.common.features import Providers
 from coopnode.storage import database
 from coopnode.storage.database import Transaction, bind_tables, translate_error
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
 
+class StorageEngine(NamedTuple):
+    """Opens databases on a server, by URL."""
+
+    open: Callable[[Path, str], database.Database]
+    open_read_only: Callable[[str], AbstractContextManager[Transaction]]
+
+
+def _load_server_engine() -> StorageEngine:
+    engine = Providers[StorageEngine]("storage_engine").find("postgresql")
+    if engine is None:
+        raise database.StorageError("`database_url` is set, but this installation lacks PostgreSQL support. Reinstall.")
+    return engine
+
+
 def open_database(path: Path, url: str = "") -> database.Database:
     """Open or create the SQLite database at *path*, or the PostgreSQL database at *url*. Raises StorageError."""
     try:
-        if url:
-            from coopnode.modules.hub.postgres.database import PostgresDatabase
-
-            return PostgresDatabase(path, url)
-        return database.Database(path)
+        return _load_server_engine().open(path, url) if url else database.Database(path)
     except sqlite3.Error as error:
         raise translate_error(error, path) from error
 
@@ -32,9 +44,7 @@ def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = Fa
     *ignore_schema_errors* skips tables whose schema is corrupt. Raises StorageError.
     """
     if url:
-        from coopnode.modules.hub.postgres import database as postgres_database
-
-        with postgres_database.open_read_only(url) as tx:
+        with _load_server_engine().open_read_only(url) as tx:
             yield tx
         return
     # SQLite would try to create a WAL file. In a read-only directory nothing can change, so open it as immutable.

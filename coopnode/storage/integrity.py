@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from coopnode.modules.hub.postgres.dialect import get_table_layouts
 from coopnode.protocol.catalog import head, trie
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError
@@ -20,6 +19,7 @@ from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.database import IncompatibleSchemaError, Transaction
 from coopnode.storage.migrations import build_migrations
+from coopnode.storage.table_layouts import get_table_layouts
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
 from coopnode.storage.trie.outline import ChunkRow, TrieOutline

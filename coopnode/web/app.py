@@ -19,10 +19,6 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
-from coopnode.modules.hosting import middleware as middleware_tenant_proxy
-from coopnode.modules.hosting.supervisor import TenantSupervisor
-from coopnode.modules.hub.workers.pool import WorkerPool
-from coopnode.modules.storefronts.middleware import StorefrontTraffic
 from coopnode.node.connectivity.report import track_access
 from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.https.router_ports import RouterPorts
@@ -42,7 +38,7 @@ from coopnode.web.middleware.fair_queue import (
     release_slot_on_prepare,
 )
 from coopnode.web.middleware.peer_only import peer_only_middleware
-from coopnode.web.middleware.plain_http import create_plain_http_middleware
+from coopnode.web.middleware.plain_http import MONITORING_PATHS, create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import MetricsCollector
@@ -65,27 +61,20 @@ with lazy_imports():
 
 SERVICES_KEY = web.AppKey("services", WebServices)
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
-TRAFFIC_KEY = web.AppKey("traffic", StorefrontTraffic)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-def create_app(
-    node: NodeRuntime, worker_pool: WorkerPool | None = None, supervisor: TenantSupervisor | None = None
-) -> web.Application:
+def create_app(node: NodeRuntime) -> web.Application:
     """Create the public aiohttp application, which serves peers, the API and the web pages.
 
-    Expensive reads are passed to `worker_pool`. Requests for hosted sellers are proxied to their nodes, which
-    `supervisor` runs. The application behind the HTTP tunnel is stored under `TUNNEL_APP_KEY`.
+    The application behind the HTTP tunnel is stored under `TUNNEL_APP_KEY`.
     """
     services = WebServices(node)
-    tenant_proxy = middleware_tenant_proxy.TenantProxy(node, supervisor)
     request_metrics, readiness = RequestMetrics(), ReadinessChecker(node)
     metrics = MetricsCollector(node, request_metrics, readiness)
-    route_by_host = tenant_proxy.create_subdomain_middleware()
-    traffic = StorefrontTraffic(node)
-    keep_storefront = traffic.create_middleware()
+    before_cache = _create_module_middleware(node, is_after_cache=False)
     middlewares: list[Middleware] = [
         request_metrics.create_middleware(),
         create_fair_queue_middleware(),
@@ -94,30 +83,35 @@ def create_app(
         responses.error_middleware,
         responses.validate_request_middleware,
         responses.negotiation_middleware,
-        route_by_host,
-        keep_storefront,
+        before_cache,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
         create_search_limit_middleware(node),
     ]
     # Both applications use the same middleware instances, so a client has one quota whichever way it asks.
     tunnel_app = _create_base_app(
-        [middleware for middleware in middlewares if middleware not in (route_by_host, keep_storefront)], readiness
+        [middleware for middleware in middlewares if middleware is not before_cache], readiness
     )
-    if worker_pool is not None:
-        middlewares.append(worker_pool.create_middleware())
-        metrics.get_worker_count = lambda: worker_pool.ready_count
-    app = _create_base_app(middlewares, readiness)
-    app[TRAFFIC_KEY] = traffic
-    app.on_cleanup.extend((services.close, traffic.close))
+    app = _create_base_app([*middlewares, _create_module_middleware(node, is_after_cache=True)], readiness)
+    app.on_cleanup.append(services.close)
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
-    if supervisor is not None:
-        app[middleware_tenant_proxy.SUPERVISOR_KEY] = supervisor
     app[SERVICES_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = services, metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(endpoints.create_routes(node, readiness, metrics))
-    app.router.add_routes(tenant_proxy.create_routes())
     route_groups.add_route_groups(app, tunnel_app, node, services)
     return app
+
+
+def _create_module_middleware(node: NodeRuntime, *, is_after_cache: bool) -> Middleware:
+    @web.middleware
+    async def run_services(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if not (is_after_cache or responses.is_api_request(request) or request.path in MONITORING_PATHS):
+            await node.services.update()
+        for service in reversed([*node.services]):
+            if (service.position > 0) is is_after_cache:
+                handler = partial(service.handle, handler=handler)
+        return await handler(request)
+
+    return run_services
 
 
 def _create_base_app(middlewares: list[Middleware], readiness: ReadinessChecker) -> web.Application:
@@ -129,15 +123,9 @@ def _create_base_app(middlewares: list[Middleware], readiness: ReadinessChecker)
     return app
 
 
-def create_runner(
-    node: NodeRuntime,
-    worker_pool: WorkerPool | None = None,
-    supervisor: TenantSupervisor | None = None,
-    *,
-    shutdown_timeout_s: float = 2,
-) -> web.AppRunner:
+def create_runner(node: NodeRuntime, *, shutdown_timeout_s: float = 2) -> web.AppRunner:
     """Create the runner for the public application. In-flight requests get `shutdown_timeout_s` to finish."""
-    app = create_app(node, worker_pool, supervisor)
+    app = create_app(node)
     if node.context.config.is_peer_only:
         app.middlewares.insert(app.middlewares.index(responses.error_middleware), peer_only_middleware)
     if node.context.config.https == HTTPS_AUTO:
@@ -160,27 +148,23 @@ async def serve(
     reduce_collections()
     node, shutdown = NodeRuntime(context), ShutdownController()
     node.settings.overridden = frozenset(overridden)
-    worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env, context.tasks)
-    runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
+    runner = create_runner(node, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
     runner.app[SHUTDOWN_KEY] = shutdown
     await runner.setup()
     listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem
     services, metrics = runner.app[SERVICES_KEY], runner.app[METRICS_KEY]
-    control = ControlServer(
-        node, lambda: control_operations.ControlOperations(node, shutdown, services, supervisor, metrics)
-    )
+    control = ControlServer(node, lambda: control_operations.ControlOperations(node, shutdown, services, metrics))
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()
+        await node.services.update()  # before the first request
         url = await listener.open_from_config(context, node.certificates)
         if node.certificates.port_problem is None:  # never expose another program that has the ports
             router_ports.start()
         await node.domains.update()  # or a storefront's domain would get the wrong certificate during the start
         await node.start(url)
-        worker_pool.start()
         await control.start(context.data_dir)
-        supervisor.start(context.config.public_url or node.local_url, context.config.tenant_url_pattern, node.local_url)
         background_tasks += (
             asyncio.create_task(
                 node.settings.rerun_on_change(
@@ -211,11 +195,8 @@ async def serve(
         await runner.app[TUNNEL_SERVER_KEY].stop()  # or draining would wait for idle tunnels
         await drain_connections(runner)
         await runner.cleanup()
-        await runner.app[TRAFFIC_KEY].save()
         await router_ports.stop(keep_mappings=shutdown.should_restart)
-        await supervisor.stop()
         await control.stop(context.data_dir)
-        await worker_pool.stop()
         await node.stop()
     return listener if shutdown.should_restart else None
 

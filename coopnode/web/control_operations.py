@@ -30,7 +30,8 @@ from coopnode.governance.rpc_schemas import (
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.modules.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
-from coopnode.modules.hosting.supervisor import TenantSupervisor
+from coopnode.modules.feeds.service import get_scheduler
+from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
@@ -40,9 +41,7 @@ from coopnode.node.notifications import scheduler
 from coopnode.node.registry import find_operation, get_operation
 from coopnode.node.rpc_schemas import (
     Acknowledgment,
-    AddTenant,
     CreateLoginLink,
-    CreateTenantLogin,
     GetStatus,
     GetSyncReport,
     ListPeers,
@@ -56,9 +55,7 @@ from coopnode.node.rpc_schemas import (
     SendTestNotification,
     StartSync,
     StartSyncResult,
-    StartTenant,
     StopNode,
-    StopTenant,
     SyncReport,
 )
 from coopnode.node.runtime import NodeRuntime
@@ -98,11 +95,9 @@ class ControlOperations:
         node: NodeRuntime,
         shutdown: ShutdownController,
         services: WebServices | None = None,
-        supervisor: TenantSupervisor | None = None,
         metrics: MetricsCollector | None = None,
     ) -> None:
         self._node = node
-        self._supervisor = supervisor or TenantSupervisor(node.context.data_dir, node.context.env)
         self._shutdown = shutdown
         self._cache = CatalogCache()
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
@@ -125,7 +120,7 @@ class ControlOperations:
             AddFeed: self._add_feed,
             RunFeed: self._run_feed,
             AcceptFeedChanges: self._accept_feed_changes,
-            ReportFeedSale: lambda request: node.feeds.report_sale(request),
+            ReportFeedSale: lambda request: get_scheduler(node).report_sale(request),
             LookUpBarcode: self._look_up_barcode,
             # Node
             GetStatus: self._get_status,
@@ -150,7 +145,7 @@ class ControlOperations:
 
     @cached_property
     def _tenants(self) -> management.TenantManager:
-        return management.TenantManager(self._node, self._supervisor)
+        return management.TenantManager(self._node)
 
     def stop(self) -> None:
         """Cancel a sync that a command has started."""
@@ -266,14 +261,14 @@ class ControlOperations:
     async def _add_feed(self, request: AddFeed) -> FeedView:
         """Add an inventory feed and run it immediately."""
         feed = await self._node.execute(request)
-        self._node.feeds.wake()
+        get_scheduler(self._node).wake()
         return feed
 
     async def _run_feed(self, request: RunFeed) -> FeedRunResult:
-        return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
+        return await get_scheduler(self._node).run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
 
     async def _accept_feed_changes(self, request: AcceptFeedChanges) -> FeedRunResult:
-        return await self._node.feeds.run(request.name, FeedTrigger.MANUAL, accept=True)
+        return await get_scheduler(self._node).run(request.name, FeedTrigger.MANUAL, accept=True)
 
     async def _confirm_ballot(self, request: ConfirmBallot) -> BallotStatus:
         await confirm_ballots(self._node)

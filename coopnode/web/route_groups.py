@@ -7,7 +7,7 @@ from functools import cache, partial
 
 from aiohttp import web
 
-from coopnode.common.features import Manifest, Module, list_manifests
+from coopnode.common.features import Manifest, Module, find_owner, list_manifests
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web import tunnel_server
@@ -109,7 +109,8 @@ def _list_declared_groups(services: WebServices) -> Iterator[LazyRoutes]:
         return list(manifest.import_file(file).create_routes(AdminAuth(services.node, services.cache)))
 
     async def is_enabled(module: Module) -> bool:
-        return await services.node.read(lambda tx: tx.modules.is_enabled(module))
+        is_running = any(find_owner(type(service)) is module for service in services.node.services)
+        return is_running or await services.node.read(lambda tx: tx.modules.is_enabled(module))
 
     for manifest in reversed(list_manifests()):
         condition = partial(is_enabled, manifest) if isinstance(manifest, Module) and manifest.is_opt_in else None

@@ -18,6 +18,7 @@ from coopnode.governance.ballot_status import get_ballot_status
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
+from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
@@ -100,7 +101,7 @@ async def add_feed(shop: RunningNode, file: Path) -> None:
     for count in (9, 1):
         rows = "".join(f"n{index},Nail {index},0.10\n" for index in range(count))
         await asyncio.to_thread(file.write_text, f"sku,title,price\n{rows}", "utf-8")
-        await shop.node.feeds.run("till", FeedTrigger.MANUAL)
+        await get_scheduler(shop.node).run("till", FeedTrigger.MANUAL)
 
 
 async def log_in(page: Page, shop: RunningNode) -> None:

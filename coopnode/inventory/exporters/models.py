@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 from urllib.parse import quote
 
+from coopnode.inventory.importers.models import ImportedListing
 from coopnode.inventory.importers.price_tiers import prices_include_tax
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.orders.totals import get_tax_rate, is_tax_included
@@ -42,3 +43,14 @@ def compute_advertised_price(listing: Mapping[str, Any]) -> int:
 def get_tax_bp(listing: Mapping[str, Any]) -> int | str | None:
     """Return the rate that the listing is taxed at, or None if it is unknown or the listing is exempt."""
     return None if "tax_category" in listing else listing.get("tax_bp")
+
+
+@dataclass(frozen=True, slots=True)
+class ExportFormat:
+    """An export format with its file extension, media type and writer."""
+
+    name: str
+    description: str
+    extension: str
+    media_type: str
+    write: Callable[[Iterable[ImportedListing], ExportSeller], Iterator[str]]

@@ -6,28 +6,16 @@ lossless. The others write only what their consumers support and omit listings t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable
+from itertools import chain
 from pathlib import PurePath
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.features import Providers
 from coopnode.inventory.exporters import native_csv, ndjson
-from coopnode.inventory.exporters.models import ExportSeller
-from coopnode.inventory.importers.models import ImportedListing
-from coopnode.modules.formats.exporters import dfc, google_merchant, ubl
+from coopnode.inventory.exporters.models import ExportFormat, ExportSeller
 
 __all__ = ["FORMATS", "ExportFormat", "ExportSeller", "select_export_format"]
-
-
-@dataclass(frozen=True, slots=True)
-class ExportFormat:
-    """An export format with its file extension, media type and writer."""
-
-    name: str
-    description: str
-    extension: str
-    media_type: str
-    write: Callable[[Iterable[ImportedListing], ExportSeller], Iterator[str]]
 
 
 FORMATS: dict[str, ExportFormat] = {
@@ -37,16 +25,7 @@ FORMATS: dict[str, ExportFormat] = {
         ExportFormat(
             "ndjson", "one JSON object per line, for programs", ".ndjson", "application/x-ndjson", ndjson.write_catalog
         ),
-        ExportFormat("google", "Google Merchant feed (RSS)", ".xml", "application/xml", google_merchant.write_xml),
-        ExportFormat(
-            "google-tsv",
-            "Google Merchant feed (tab-separated)",
-            ".tsv",
-            "text/tab-separated-values",
-            google_merchant.write_tsv,
-        ),
-        ExportFormat("dfc", "food hubs (Data Food Consortium)", ".jsonld", "application/ld+json", dfc.write_catalog),
-        ExportFormat("ubl", "purchasing systems (UBL 2.1 Catalogue)", ".ubl.xml", "application/xml", ubl.write_catalog),
+        *chain(*Providers[Iterable[ExportFormat]]("export_formats").load_all()),
     )
 }
 

@@ -192,6 +192,8 @@ class ImportFormat:
     """Returns whether a file with these names (lowercase columns, elements or keys) has this format."""
     read: Callable[[Any, ReadContext], Iterator[RowResult]]
     """Yields the source's listings."""
+    reject_part: Callable[[Any], None] = lambda _table: None
+    """Raises UnreadableFileError for a table that is only one part of this format."""
 
 
 class SourceRow(Protocol):

@@ -19,13 +19,13 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
+from coopnode.inventory.hooks import find_stock_source
 from coopnode.inventory.importers import patches
 from coopnode.inventory.importers.diff import ImportDiff, decode_stock
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.price_schedules import FOREVER_MS, find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
 from coopnode.inventory.rpc_schemas import ImportPreview
-from coopnode.modules.feeds.tables import FeedTable
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.encoding import unpack
@@ -158,7 +158,7 @@ class ImportPlanner:
                 if state.visibility:
                     continue
                 # A feed's products are not part of a file's range.
-                if self._is_complete and self._tx.table(FeedTable).get_origin(key.decode()) is None:
+                if self._is_complete and not find_stock_source.run_until_result(self._tx, key.decode()):
                     changes.append((key, state, ProductState(state.listing, state.periods, Visibility.WITHDRAWN)))
                     self._record_product(*changes[-1])
                 else:

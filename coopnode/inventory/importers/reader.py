@@ -2,7 +2,7 @@
 
 Each row yields one `ImportedListing`, `WithdrawnRow`, `BadRow` or `SkippedRow`; rows that only add an image or
 another location are merged into the preceding listing. Results are validated and ready to publish, but nothing is
-written here. To add a format, write a module and register it in `FORMATS`.
+written here. Modules add formats as `import_formats` providers.
 """
 
 from __future__ import annotations
@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import reduce
+from itertools import chain
 from pathlib import Path
 
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import MappingLookup, MappingReason, suggest_mapping
@@ -31,27 +33,6 @@ from coopnode.inventory.importers.models import (
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
-from coopnode.modules.formats.importers import (
-    bmecat,
-    bnn,
-    cii,
-    datanorm,
-    dfc,
-    etsy,
-    foodcoopshop,
-    foodsoft,
-    google_merchant,
-    magento,
-    odoo,
-    open_food_network,
-    prestashop,
-    pricat,
-    shopify,
-    square,
-    ubl,
-    wix,
-    woocommerce,
-)
 
 __all__ = [
     "FORMATS",
@@ -72,19 +53,12 @@ __all__ = [
     "read_listings",
 ]
 
-_TABLE_FORMATS = (
-    *(shopify.PRODUCTS, shopify.INVENTORY, shopify.AVAILABLE_BY_LOCATION, woocommerce.FORMAT, prestashop.FORMAT),
-    *(square.FORMAT, etsy.FORMAT, wix.FORMAT, magento.FORMAT, odoo.FORMAT),
-    *(open_food_network.FORMAT, foodsoft.FORMAT, foodcoopshop.FORMAT),
-)
 # Most specific format first: many headers contain "sku" and "title".
 FORMATS: dict[str, ImportFormat] = {
     import_format.name: import_format
     for import_format in (
-        *(table_format.to_import_format() for table_format in _TABLE_FORMATS),
-        *(prestashop.VARIANTS_FORMAT, google_merchant.FORMAT, dfc.FORMAT, ndjson.FORMAT),
-        *(bmecat.FORMAT, ubl.FORMAT, cii.FORMAT, datanorm.FORMAT, bnn.FORMAT, pricat.FORMAT),
-        *(native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT),
+        *chain(*Providers[Iterable[ImportFormat]]("import_formats").load_all()),
+        *(ndjson.FORMAT, native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT),
     )
 }
 _NATIVE_FORMATS = (native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT)
@@ -188,7 +162,8 @@ def _table_formats() -> Iterator[ImportFormat]:
 
 def _detect_format(source: ImportSource) -> ImportFormat:
     if isinstance(source, TableSource):
-        prestashop.reject_variants_only(source)
+        for import_format in FORMATS.values():
+            import_format.reject_part(source)
     for import_format in FORMATS.values():
         if isinstance(source, import_format.source_type) and import_format.matches(source.names):
             if import_format in _NATIVE_FORMATS and isinstance(source, TableSource):
@@ -203,9 +178,10 @@ def _detect_format(source: ImportSource) -> ImportFormat:
             names=names,
         )
     if not isinstance(source, TableSource):
+        candidates = [candidate for candidate in FORMATS.values() if isinstance(source, candidate.source_type)]
         supported = reduce(
             lambda first, second: Message("{first}, {second}", first=first, second=second),
-            (candidate.description for candidate in FORMATS.values() if isinstance(source, candidate.source_type)),
+            (candidate.description for candidate in candidates or FORMATS.values()),
         )
         raise UnreadableFileError(
             "{name} is not in a supported format. Supported formats: {supported}.",

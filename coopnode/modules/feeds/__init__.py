@@ -15,7 +15,11 @@ MODULE = Module(
     requires=["formats"],
     operations={"operations": ["feed"]},
     commands={"feed": Command("cli:feed", "Selling", "Sync your products from a file, URL or web shop.")},
-    jobs={"writeback.jobs": ["stock_writeback"]},
+    jobs={"jobs": ["stock_writeback"]},
     admin_routes={"admin": ["/admin/feeds"]},
     menu=[MenuEntry("products", Message("Feeds"), "/admin/feeds", "products:write")],
+    routes={"api": ["/webhooks/"]},
+    hooks={"hooks": ["find_stock_source", "list_obligations", "list_warnings"]},
+    panels=["dashboard_warnings"],
+    providers={"service": {"feeds": "service:FeedService"}},
 )

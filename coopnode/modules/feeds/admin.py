@@ -15,6 +15,7 @@ from coopnode.common.i18n import _, translate_message
 from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, GetFeedWebhook, ListFeeds, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
+from coopnode.modules.feeds.service import get_scheduler
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 
@@ -55,7 +56,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
-        node.feeds.wake(name, FeedTrigger.MANUAL)
+        get_scheduler(node).wake(name, FeedTrigger.MANUAL)
         return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
 
     async def show_feed(request: web.Request) -> web.StreamResponse:
@@ -75,13 +76,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """
         name, action = request.match_info["name"], form.get("action", "")
         if action == "preview":
-            return await render_feed(request, await node.feeds.run(name, FeedTrigger.MANUAL, dry_run=True))
+            return await render_feed(request, await get_scheduler(node).run(name, FeedTrigger.MANUAL, dry_run=True))
         if action in ("run", "accept"):
-            node.feeds.wake(name, FeedTrigger.MANUAL, accept=action == "accept")
+            get_scheduler(node).wake(name, FeedTrigger.MANUAL, accept=action == "accept")
             return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
         if action in ("pause", "resume"):
             await node.execute(PauseFeed(name, paused=action == "pause"))
-            node.feeds.wake()
+            get_scheduler(node).wake()
             return see_other(f"{FEEDS_PATH}/{name}")
         if action == "remove":
             await node.execute(RemoveFeed(name))

@@ -43,7 +43,7 @@ from coopnode.modules.feeds.rpc_schemas import FeedSaleView, ReportFeedSale
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
 from coopnode.modules.feeds.safety_checks import FeedImpact
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
-from coopnode.modules.feeds.writeback.jobs import SalesWriteback, deduct_pending_sales
+from coopnode.modules.feeds.writeback.service import SalesWriteback, deduct_pending_sales
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import StorageError, Transaction

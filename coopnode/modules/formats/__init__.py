@@ -7,4 +7,8 @@ MODULE = Module(
     __name__,
     title=Message("File formats"),
     description=Message("Import and export the product files of other shop and wholesale systems."),
+    providers={
+        "import_formats": {"vendors": "importers.registry:FORMATS"},
+        "export_formats": {"vendors": "exporters.registry:FORMATS"},
+    },
 )

@@ -4,6 +4,7 @@ A tenant has its own process, keys and data directory; the host never signs for 
 that directory, so it can be moved elsewhere.
 """
 
+from coopnode.common.data_dir import TENANTS_DIR
 from coopnode.common.features import Command, MenuEntry, Module
 from coopnode.common.i18n import Message
 
@@ -15,4 +16,7 @@ MODULE = Module(
     commands={"host": Command("cli:host", "Administration", "Host sellers who do not run their own node.")},
     admin_routes={"admin": ["/admin/hosting"]},
     menu=[MenuEntry("coop", Message("Hosted shops"), "/admin/hosting", "security:write")],
+    is_configured=lambda _config, data_dir: any((data_dir.path / TENANTS_DIR).glob("*.json")),
+    routes={"middleware": ["/at/"]},
+    providers={"service": {"hosting": "middleware:HostingService"}},
 )

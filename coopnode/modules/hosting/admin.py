@@ -11,10 +11,8 @@ from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
 from coopnode.modules.hosting.management import TenantManager, summarize_tenant
-from coopnode.modules.hosting.middleware import SUPERVISOR_KEY
-from coopnode.modules.hosting.supervisor import TenantSupervisor
-from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS
-from coopnode.node.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
+from coopnode.modules.hosting.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
+from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -27,15 +25,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the hosting routes. A host can act as any of its tenants, so all of them are for the owner only."""
     node = admin.node
 
-    def get_supervisor(request: web.Request) -> TenantSupervisor:
-        return request.app.get(SUPERVISOR_KEY) or TenantSupervisor(node.context.data_dir, node.context.env)
-
     async def show_tenants(request: web.Request) -> web.StreamResponse:
         """List the hosted sellers with their state and resource use."""
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors, **shown_once: object) -> web.StreamResponse:
-        registry, config = get_supervisor(request).tenants, node.context.config
+        registry, config = TenantRegistry(node.context.data_dir), node.context.config
         tenants = await asyncio.to_thread(registry.list_all)
         summaries = await asyncio.gather(*(asyncio.to_thread(summarize_tenant, tenant) for tenant in tenants))
         page: Json = {
@@ -54,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def add_tenant(request: web.Request, form: Form) -> web.StreamResponse:
         """Create a hosted seller, and show their recovery key and login link this once."""
-        manager, errors = TenantManager(node, get_supervisor(request)), FormErrors()
+        manager, errors = TenantManager(node), FormErrors()
         with errors.catch():
             tenant = AddTenant(
                 form.get("name", "").strip().lower(),
@@ -75,7 +70,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def manage_tenant(request: web.Request, form: Form) -> web.StreamResponse:
         """Start, stop or remove a hosted seller, change their limits or domains, or create a login link."""
-        manager, name, errors = TenantManager(node, get_supervisor(request)), form.get("name", ""), FormErrors()
+        manager, name, errors = TenantManager(node), form.get("name", ""), FormErrors()
         with errors.catch():
             match request.match_info["action"]:
                 case "start":

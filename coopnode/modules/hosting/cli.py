@@ -15,8 +15,8 @@ from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key
 from coopnode.cli.commands.run import wait_until_unlocked
 from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.node.control_client import SocketRpcClient
-from coopnode.node.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
 
 if TYPE_CHECKING:
     from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry

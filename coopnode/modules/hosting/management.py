@@ -13,22 +13,20 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import open_context
 from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
-from coopnode.modules.hosting.supervisor import TenantSupervisor
-from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
-from coopnode.modules.storefronts import addresses
-from coopnode.node.control_client import SocketRpcClient
-from coopnode.node.rpc_schemas import (
-    Acknowledgment,
+from coopnode.modules.hosting import MODULE
+from coopnode.modules.hosting.middleware import HostingService
+from coopnode.modules.hosting.rpc_schemas import (
     AddedTenant,
     AddTenant,
-    CreateLoginLink,
     CreateTenantLogin,
-    GetStatus,
-    LoginLink,
     StartTenant,
     StopTenant,
     TenantSummary,
 )
+from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
+from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.https import addresses
+from coopnode.node.rpc_schemas import Acknowledgment, CreateLoginLink, GetStatus, LoginLink
 from coopnode.node.runtime import NodeRuntime
 
 with lazy_imports():
@@ -41,10 +39,10 @@ STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
 class TenantManager:
     """Runs the hosting operations one at a time. Each raises NodeError if it is not possible."""
 
-    def __init__(self, node: NodeRuntime, supervisor: TenantSupervisor) -> None:
+    def __init__(self, node: NodeRuntime) -> None:
         self._node = node
-        self._supervisor = supervisor
-        self._tenants = supervisor.tenants
+        self._supervisor = node.services.get(HostingService).supervisor
+        self._tenants = self._supervisor.tenants
 
     async def add(self, request: AddTenant) -> AddedTenant:
         """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
@@ -68,6 +66,7 @@ class TenantManager:
             except BaseException:
                 self._tenants.delete(name)  # safe to discard: the recovery key has not been shown yet
                 raise
+            await node.write(lambda tx: tx.modules.enable(MODULE))
             await self._supervisor.start_tenant(name, request.passphrase)
         return AddedTenant(
             name, str(data_dir.path), created.member, created.recovery_key, result.state, result.admission

@@ -18,32 +18,35 @@ from urllib.parse import unquote
 
 import aiohttp
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Middleware
 from yarl import URL
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.modules.hosting.supervisor import TenantSupervisor
-from coopnode.modules.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, parse_tenant_host
-from coopnode.modules.hub.workers.proxy_to_node import (
-    CHUNK_BYTES,
-    PROXY_TIMEOUT,
-    REGENERATED_RESPONSE_HEADERS,
-    filter_proxy_headers,
-    stream_upstream_response,
-)
+from coopnode.modules.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, TenantStatus, parse_tenant_host
+from coopnode.node.https import addresses
+from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.middleware.responses import ADMIN_API_PATH
+from coopnode.web.middleware.reverse_proxy import (
+    CHUNK_BYTES,
+    PROXY_TIMEOUT,
+    REGENERATED_RESPONSE_HEADERS,
+    filter_proxy_headers,
+    stream_upstream_response,
+)
 from coopnode.web.rendering.headers import LANGUAGE_COOKIE
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
+from coopnode.web.services.container import WebServices
 
 with lazy_imports():
     from coopnode.node.archives import archive_encryption
@@ -51,7 +54,6 @@ with lazy_imports():
     from coopnode.web.rendering import templates
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
-SUPERVISOR_KEY = web.AppKey("supervisor", TenantSupervisor)
 DISK_USAGE_TTL_MS = 60_000
 """How long a tenant's measured disk usage is cached."""
 _PEER_PATHS = ("/gossip/", "/circuit/", "/coop/")
@@ -62,53 +64,79 @@ _ROOT_RELATIVE_LINK = re.compile(
 _COOKIE_PATH = re.compile(r"(;\s*Path=)(?:/(?=;|$)|(?=/))", re.IGNORECASE)
 
 
-class TenantProxy:
-    """Reverse proxy for the pages of the sellers that this node hosts (its tenants)."""
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the routes that serve hosted sellers under this node's own domain."""
 
-    def __init__(self, node: NodeRuntime, supervisor: TenantSupervisor | None) -> None:
-        self._node = node
-        self._supervisor = supervisor
+    async def handle_tenant_request(request: web.Request) -> web.StreamResponse:
+        """Proxy a request to a hosted seller's node, or redirect to that seller's subdomain."""
+        return await services.node.services.get(HostingService).handle_path(request)
+
+    for path in (f"{TENANT_PATH_PREFIX}/{{name}}", f"{TENANT_PATH_PREFIX}/{{name}}/{{path:.*}}"):
+        yield web.get(path, handle_tenant_request)
+        yield web.post(path, handle_tenant_request)
+    for route in (web.put, web.patch, web.delete):
+        yield route(f"{TENANT_PATH_PREFIX}/{{name}}{ADMIN_API_PATH}{{path:.*}}", handle_tenant_request)
+
+
+class HostingService(ModuleService):
+    """Runs the nodes of the sellers that this node hosts (its tenants), and is their reverse proxy."""
+
+    position = -1  # a tenant's domain takes precedence over the host's storefronts
+
+    def __init__(self, node: NodeRuntime) -> None:
+        super().__init__(node)
+        self.supervisor = TenantSupervisor(node.context.data_dir, node.context.env, node.context.tasks)
+        self._tenants_by_domain: dict[str, str] = {}
         self._disk_quota = _TenantDiskQuota()
         self._unlock_throttles: defaultdict[str, LoginThrottle] = defaultdict(LoginThrottle)
 
-    def create_routes(self) -> Iterator[web.RouteDef]:
-        """Return the routes that serve hosted sellers under this node's own domain."""
+    def start(self) -> None:
+        """Start the tenants' nodes."""
+        config, local_url = self.node.context.config, self.node.local_url
+        self.supervisor.start(config.public_url or local_url, config.tenant_url_pattern, local_url)
 
-        async def handle_tenant_request(request: web.Request) -> web.StreamResponse:
-            """Proxy a request to a hosted seller's node, or redirect to that seller's subdomain."""
-            name, tenant_url_pattern = request.match_info["name"], self._node.context.config.tenant_url_pattern
-            if tenant_url_pattern:  # separate origins isolate tenants from each other in the browser
-                rest = request.rel_url.raw_path_qs.removeprefix(f"{TENANT_PATH_PREFIX}/{name}")
-                address = self._require_supervisor().tenants.get(name).get_public_url("", tenant_url_pattern)
-                return web.Response(status=308, headers={hdrs.LOCATION: f"{address}/{rest.lstrip('/')}"})
-            return await self._forward(request, name, f"{TENANT_PATH_PREFIX}/{name}")
+    async def stop(self) -> None:
+        """Stop the tenants' nodes."""
+        await self.supervisor.stop()
 
-        for path in (f"{TENANT_PATH_PREFIX}/{{name}}", f"{TENANT_PATH_PREFIX}/{{name}}/{{path:.*}}"):
-            yield web.get(path, handle_tenant_request)
-            yield web.post(path, handle_tenant_request)
-        for route in (web.put, web.patch, web.delete):
-            yield route(f"{TENANT_PATH_PREFIX}/{{name}}{ADMIN_API_PATH}{{path:.*}}", handle_tenant_request)
+    async def list_domains(self) -> dict[str, DataDirectory]:
+        """Reload and return the domains that the host has assigned to tenants.
 
-    def create_subdomain_middleware(self) -> Middleware:
-        """Return middleware that serves hosted sellers on their own subdomains and their storefronts' domains."""
+        Naming one in a storefront is not enough, since any name that points to the host, such as an alias of its own
+        site, would then go to the first tenant to ask.
+        """
+        registry, public_url = self.supervisor.tenants, self.node.context.config.public_url
+        self._tenants_by_domain = {
+            domain: tenant.name
+            for tenant in await asyncio.to_thread(registry.list_all)
+            for domain in tenant.domains
+            if tenant.status is not TenantStatus.MOVED and addresses.can_serve_domain(domain, public_url)
+        }
+        return {domain: registry.get_data_dir(name) for domain, name in self._tenants_by_domain.items()}
 
-        @web.middleware
-        async def route_by_host(request: web.Request, handler: Handler) -> web.StreamResponse:
-            name = parse_tenant_host(request.host, self._node.context.config.tenant_url_pattern)
-            if not name and not request.path.startswith(_PEER_PATHS):
-                name = self._node.domains.find_tenant(request.host)
-            return await (self._forward(request, name, "") if name else handler(request))
+    def list_hosted_members(self) -> dict[bytes, DataDirectory]:
+        """Return the tenants, whose images other nodes fetch from this one."""
+        return {bytes.fromhex(tenant.member): tenant.data_dir for tenant in self.supervisor.tenants.list_all()}
 
-        return route_by_host
+    async def handle_path(self, request: web.Request) -> web.StreamResponse:
+        """Serve a request under `/at/NAME`."""
+        name, tenant_url_pattern = request.match_info["name"], self.node.context.config.tenant_url_pattern
+        if tenant_url_pattern:  # separate origins isolate tenants from each other in the browser
+            rest = request.rel_url.raw_path_qs.removeprefix(f"{TENANT_PATH_PREFIX}/{name}")
+            address = self.supervisor.tenants.get(name).get_public_url("", tenant_url_pattern)
+            return web.Response(status=308, headers={hdrs.LOCATION: f"{address}/{rest.lstrip('/')}"})
+        return await self._forward(request, name, f"{TENANT_PATH_PREFIX}/{name}")
 
-    def _require_supervisor(self) -> TenantSupervisor:
-        if self._supervisor is None:
-            raise NotFoundError("No sellers are hosted here.")
-        return self._supervisor
+    async def handle(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Serve hosted sellers on their own subdomains and their storefronts' domains."""
+        name = parse_tenant_host(request.host, self.node.context.config.tenant_url_pattern)
+        if not name and not request.path.startswith(_PEER_PATHS):
+            name = self._tenants_by_domain.get(addresses.get_host_name(request.host), "")
+        return await (self._forward(request, name, "") if name else handler(request))
 
     async def _forward(self, request: web.Request, name: str, prefix: str) -> web.StreamResponse:
         """Proxy a request to a hosted seller whose pages are mounted at `prefix`."""
-        supervisor = self._require_supervisor()
+        supervisor = self.supervisor
         if supervisor.is_locked(name):
             if request.path.startswith(prefix + ADMIN_API_PATH):  # a till's POST is not a guess at the passphrase
                 raise NodeError("This shop is temporarily unavailable.", status=503, code="closed")
@@ -122,7 +150,7 @@ class TenantProxy:
             raise NotFoundError("Peers must connect to the host's node, not to a hosted seller.")
         frees_space = decoded_path.endswith(("/remove", "/bulk/delete"))
         if request.method == "POST" and decoded_path.startswith(_UPLOAD_PATHS) and not frees_space:
-            await asyncio.to_thread(self._disk_quota.check, tenant, self._node.context.env.monotonic_ms())
+            await asyncio.to_thread(self._disk_quota.check, tenant, self.node.context.env.monotonic_ms())
         try:
             async with (
                 aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar(), timeout=PROXY_TIMEOUT) as client,
@@ -153,18 +181,23 @@ class TenantProxy:
     ) -> web.StreamResponse:
         """Ask for the passphrase of a hosted seller's encrypted keys, or unlock them if it was posted."""
         if request.method != "POST":
-            return templates.render_locked_page(prefix, "")
-        csrf.check_origin(request, self._node.context.config.public_url)
-        now_ms, throttle = self._node.context.env.monotonic_ms(), self._unlock_throttles[name]
+            return _render_locked_page(request, prefix, "")
+        csrf.check_origin(request, self.node.context.config.public_url)
+        now_ms, throttle = self.node.context.env.monotonic_ms(), self._unlock_throttles[name]
         throttle.begin_attempt(get_client_key(request), now_ms)
         try:
             await supervisor.start_tenant(name, (await read_posted_form(request)).get_text("passphrase"))
         except keystore.WrongPassphraseError:
-            return templates.render_locked_page(prefix, _("Incorrect passphrase."))
+            return _render_locked_page(request, prefix, _("Incorrect passphrase."))
         throttle.record_success(get_client_key(request), now_ms)
         with suppress(NodeError):
             await supervisor.wait_for_tenant(name)
         return see_other(f"{prefix}/login")
+
+
+def _render_locked_page(request: web.Request, prefix: str, error_message: str) -> web.Response:
+    values = {"prefix": prefix, "error_message": error_message}
+    return templates.render_standalone_page(request, "admin/locked.html", values, status=403 if error_message else 503)
 
 
 class _TenantDiskQuota:

@@ -14,4 +14,9 @@ MODULE = Module(
             "workers.cli:worker", "Administration", "Run an extra web server for a busy node that uses PostgreSQL."
         ),
     },
+    is_configured=lambda config, _data_dir: bool(config.workers or config.database_url),
+    providers={
+        "service": {"hub": "workers.pool:WorkerPool"},
+        "storage_engine": {"postgresql": "postgres.database:ENGINE"},
+    },
 )

@@ -24,4 +24,6 @@ MODULE = Module(
     messages={"commissions": ["commission"], "licenses": ["license"]},
     admin_routes={"admin": ["/admin/storefront", "/admin/storefronts"]},
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
+    collections=["storefront"],
+    providers={"service": {"storefronts": "middleware:StorefrontTraffic"}},
 )

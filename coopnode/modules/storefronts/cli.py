@@ -12,7 +12,6 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
-from coopnode.modules.storefronts.addresses import parse_origin
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
     CommissionSummary,
@@ -35,6 +34,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetStorefront,
     StorefrontItemView,
 )
+from coopnode.node.https.addresses import parse_origin
 
 HIDDEN_REASONS = {
     HiddenReason.UNLICENSED: "not licensed by the seller",

@@ -18,12 +18,10 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.storefronts import addresses, views
+from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.rpc_schemas import (
     MAX_DOMAINS,
     MAX_EMBED_ORIGINS,
-    DomainState,
-    DomainStatus,
     GetStorefront,
     ListStorefronts,
     RemoveStorefront,
@@ -34,6 +32,8 @@ from coopnode.modules.storefronts.rpc_schemas import (
 )
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
 from coopnode.modules.storefronts.tables import StorefrontTable
+from coopnode.node.https import addresses
+from coopnode.node.https.models import DomainState, DomainStatus
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.durations import DAY_MS

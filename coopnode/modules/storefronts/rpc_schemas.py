@@ -12,9 +12,9 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import ListingSchema, PriceSchema
-from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
+from coopnode.node.https.models import DomainStatus
 
 ListingT = TypeVar("ListingT")
 MAX_DOMAINS, MAX_EMBED_ORIGINS = 5, 16
@@ -61,24 +61,6 @@ class StorefrontSectionView(Struct, Generic[ListingT]):
     related_listing: ListingRefSchema | None
     items: list[StorefrontItemView[ListingT]]
     hidden_items: list[HiddenItemView]
-
-
-class DomainState(StrEnum):
-    """Whether a storefront's domain has a certificate."""
-
-    PENDING = "pending"
-    ACTIVE = "active"
-    FAILED = "failed"
-    NEEDS_HOST_APPROVAL = "needs_host_approval"
-    NEEDS_PROXY = "needs_proxy"
-    """Automatic HTTPS is off on the node that serves the domain, so its reverse proxy needs the certificate."""
-
-
-class DomainStatus(Struct, frozen=True):
-    """The state of a storefront's domain, and what is wrong with it."""
-
-    state: DomainState
-    problem: Message | None = None
 
 
 class StorefrontMonth(Struct):

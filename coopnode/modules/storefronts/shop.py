@@ -23,12 +23,13 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import addresses, guides
+from coopnode.modules.storefronts import guides
 from coopnode.modules.storefronts import views as storefront_views
 from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontItemView,
     StorefrontSectionView,
 )
+from coopnode.node.https import addresses
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.cart.pricing_inputs import SellerTerms

@@ -18,7 +18,6 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.modules.storefronts import addresses
 from coopnode.modules.storefronts.rpc_schemas import (
     HiddenItemView,
     HiddenReason,
@@ -27,6 +26,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontSectionView,
 )
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontSchema
+from coopnode.node.https import addresses
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

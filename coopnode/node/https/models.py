@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from msgspec import Struct
+
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 
@@ -39,3 +41,21 @@ class CertificateError(NodeError):
     def __init__(self, message: str | Message, /, *, retry_after_ms: int = 0, **values: object) -> None:
         super().__init__(message if isinstance(message, Message) else Message(message, **values))
         self.retry_after_ms = retry_after_ms
+
+
+class DomainState(StrEnum):
+    """Whether a storefront's domain has a certificate."""
+
+    PENDING = "pending"
+    ACTIVE = "active"
+    FAILED = "failed"
+    NEEDS_HOST_APPROVAL = "needs_host_approval"
+    NEEDS_PROXY = "needs_proxy"
+    """Automatic HTTPS is off on the node that serves the domain, so its reverse proxy needs the certificate."""
+
+
+class DomainStatus(Struct, frozen=True):
+    """The state of a storefront's domain, and what is wrong with it."""
+
+    state: DomainState
+    problem: Message | None = None

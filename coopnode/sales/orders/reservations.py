@@ -12,7 +12,7 @@ from decimal import Decimal
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.modules.feeds.writeback.tables import FeedSaleTable
+from coopnode.inventory.hooks import find_stock_source
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
@@ -189,8 +189,8 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
-        if whole_units:
-            tx.table(FeedSaleTable).add(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
+        if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
+            report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if rows:
         mailbox.post_commit.merge(own_records.publish_records(tx, context, rows))
     reservations = [

@@ -76,7 +76,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),
                 "publication": publication_status.get_publication_status(tx, node.context),
-                "warnings": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],
                 "rfq_response_count": sum(
                     response.room is None and response.is_rfq_open

@@ -7,7 +7,7 @@ from aiohttp.typedefs import Middleware
 from yarl import URL
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.modules.storefronts.addresses import get_host_name
+from coopnode.node.https.addresses import get_host_name
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.address_policy import AddressKind, classify_ip, parse_ip
 from coopnode.p2p.secure_socket import CHANNEL_PATH

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import get_args
 
@@ -50,7 +50,6 @@ class MetricsCollector:
     def __init__(self, node: NodeRuntime, request_metrics: RequestMetrics, readiness: ReadinessChecker) -> None:
         self._node, self._request_metrics, self._readiness = node, request_metrics, readiness
         self._index_current_at_ms: int | None = None
-        self.get_worker_count: Callable[[], int] = lambda: 0
         """Returns the number of ready workers. Replaced when there is a worker pool."""
 
     async def collect(self) -> NodeMetrics:
@@ -70,7 +69,7 @@ class MetricsCollector:
             sent_bytes=closed_totals["sent"] + sum(connection.bytes_out for connection in connections),
             missing_records=sync_totals.missing,
             index_lag_s=self._measure_index_lag_s(last_change_seq),
-            workers=self.get_worker_count(),
+            workers=self._node.get_worker_count(),
             free_bytes=free,
             database_bytes=database_size,
             memory_bytes=memory,

@@ -322,13 +322,6 @@ def render_error_page(status: int, message: i18n.Message | str) -> web.Response:
     return _render_html(PageVisitor(), status, "error.html", code=status, sentence=i18n.translate_message(message))
 
 
-def render_locked_page(prefix: str, error_message: str) -> web.Response:
-    """Render the passphrase prompt for a hosted seller with encrypted keys, whose pages are under `prefix`."""
-    return _render_html(
-        PageVisitor(), 403 if error_message else 503, "admin/locked.html", prefix=prefix, error_message=error_message
-    )
-
-
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
     common: Json = {
         "branding": CoopBranding(),

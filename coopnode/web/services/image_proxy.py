@@ -31,7 +31,6 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.governance import guide_markup
 from coopnode.modules.guides import operations as guide_pages
 from coopnode.modules.guides.brands import operations as brands
-from coopnode.modules.hosting.tenants import TenantRegistry
 from coopnode.modules.storefronts import views as storefront_views
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import ImageFetcher
@@ -78,9 +77,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     def find_original(digest: str) -> tuple[bytes, bytes | None]:
         """Return the member on this machine who has an image, and the image, or None."""
         if (data := get_image_store().get_own_image(digest)) is None:
-            for tenant in TenantRegistry(node.context.data_dir).list_all():
-                if (data := ImageStore(tenant.data_dir.images).get_own_image(digest)) is not None:
-                    return bytes.fromhex(tenant.member), data
+            for service in node.services:
+                for member_id, data_dir in service.list_hosted_members().items():
+                    if (data := ImageStore(data_dir.images).get_own_image(digest)) is not None:
+                        return member_id, data
         return node.context.member_id, data
 
     def is_on_hold(tx: Transaction, member_id: bytes, digest: bytes) -> bool:

@@ -1264,7 +1264,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/storefronts/addresses.py",
+        "coopnode/node/https/addresses.py",
         (
             "_MAX_NETLOC_CHARS = 253",
             "_MAX_NETLOC_CHARS = 10**6",

@@ -26,6 +26,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
+from coopnode.modules.hosting.middleware import HostingService
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hub.workers.pool import WorkerPool
 from coopnode.node.runtime import NodeRuntime
@@ -305,8 +306,8 @@ async def running_node(
     """Run a member's node on a free port, hosting the tenants of *supervisor*. The database is closed on exit."""
     node = NodeRuntime(shop.context)
     node.cut_off_monitor.grace_period_ms = 2**62  # members are synced by copying, so they never connect
-    workers = pool_class(node)
-    runner = create_runner(node, workers, supervisor)
+    workers = node.services.get(pool_class)
+    runner = create_runner(node)
     await runner.setup()
     site = web.TCPSite(runner, "127.0.0.1", 0)
     await site.start()
@@ -314,11 +315,11 @@ async def running_node(
     async with aiohttp.ClientSession() as client:
         try:
             await node.start(url)
-            workers.start()
+            if supervisor is not None:
+                node.services.get(HostingService).supervisor = supervisor
             server = RunningNode(node, url, client, workers)
             await server.wait_for_index(index_timeout_s)
             yield server
         finally:
-            await workers.stop()
             await node.stop()
             await runner.cleanup()

@@ -38,7 +38,7 @@ async def test_group_is_created_once_and_only_for_its_paths() -> None:
 
 
 async def test_no_route_is_outside_its_group_or_shadowed_by_an_earlier_group() -> None:
-    lazy, eager = create_app(Mock(read=AsyncMock(return_value=True))).router, web.UrlDispatcher()
+    lazy, eager = create_app(Mock(services=[], read=AsyncMock(return_value=True))).router, web.UrlDispatcher()
     for resource in dict.fromkeys(route.resource for route in lazy.routes()):
         assert resource is not None
         eager.register_resource(resource)

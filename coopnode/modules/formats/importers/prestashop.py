@@ -220,4 +220,5 @@ VARIANTS_FORMAT = ImportFormat(
     ArchiveSource,
     lambda columns: FORMAT.matches(columns) and _is_variant_table(columns),
     _read_with_variants,
+    reject_variants_only,
 )

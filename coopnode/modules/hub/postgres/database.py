@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import cast
 
 from coopnode import __version__
-from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL, ROWID, get_table_layouts
+from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database as UtilsDatabase
 from coopnode.storage.database import (
@@ -23,7 +23,9 @@ from coopnode.storage.database import (
     WrappedStorageError,
     bind_tables,
 )
+from coopnode.storage.engines import StorageEngine
 from coopnode.storage.migrations import MIGRATION_SET, build_migrations
+from coopnode.storage.table_layouts import ROWID, get_table_layouts
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
 try:
@@ -205,3 +207,6 @@ def _get_applied_migrations(connection: sqlite3.Connection) -> set[str]:
         return set()
     rows = connection.execute("SELECT name FROM _sqlite_migrations WHERE migration_set = ?", (MIGRATION_SET,))
     return {row[0] for row in rows}
+
+
+ENGINE = StorageEngine(PostgresDatabase, open_read_only)

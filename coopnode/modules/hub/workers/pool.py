@@ -16,11 +16,11 @@ from functools import partial
 
 import aiohttp
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Middleware
 from yarl import URL
 
 from coopnode.core.supervision import idle, waiting
 from coopnode.modules.hub.workers import ipc
+from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -99,9 +99,10 @@ class WorkerProcess:
 
 
 @dataclass
-class WorkerPool:
+class WorkerPool(ModuleService):
     """A node's worker processes, which serve read-only requests. All methods run on the event loop."""
 
+    position = 1
     node: NodeRuntime
     workers: dict[int, WorkerProcess] = field(default_factory=dict)
     _tasks: list[asyncio.Task[None]] = field(default_factory=list)
@@ -117,6 +118,7 @@ class WorkerPool:
         A node that stores only some catalogs starts none, because workers cannot forward queries to other nodes.
         """
         tasks = self.node.context.tasks
+        self.node.get_worker_count = lambda: self.ready_count
         if self.node.context.config.database_url:
             self._tasks = [tasks.start("worker info", lambda: self.node.write(publish_worker_info, self.node))]
         worker_count = self.node.context.config.workers
@@ -138,23 +140,18 @@ class WorkerPool:
         """Number of workers ready to handle requests."""
         return sum(worker.is_ready for worker in self.workers.values())
 
-    def create_middleware(self) -> Middleware:
-        """Return middleware that dispatches an expensive read request to the least busy process."""
-
-        @web.middleware
-        async def dispatch(request: web.Request, handler: Handler) -> web.StreamResponse:
-            worker = self._pick_worker(request)
-            if worker is not None:
-                response = await self._forward(worker, request)
-                if response is not None:
-                    return response
-            self._local_in_flight += 1
-            try:
-                return await handler(request)
-            finally:
-                self._local_in_flight -= 1
-
-        return dispatch
+    async def handle(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Dispatch an expensive read request to the least busy process."""
+        worker = self._pick_worker(request)
+        if worker is not None:
+            response = await self._forward(worker, request)
+            if response is not None:
+                return response
+        self._local_in_flight += 1
+        try:
+            return await handler(request)
+        finally:
+            self._local_in_flight -= 1
 
     def _pick_worker(self, request: web.Request) -> WorkerProcess | None:
         resource = request.match_info.route.resource

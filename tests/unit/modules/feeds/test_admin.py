@@ -11,6 +11,7 @@ import pytest
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
+from coopnode.modules.feeds.service import get_scheduler
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
@@ -97,10 +98,10 @@ async def test_feed_page_shows_bad_rows_price_changes_and_sales(member: AdminSes
     node, file = member.node, tmp_path / "stock.csv"
     write_csv(file, 3)
     await node.perform(rpc(AddFeed), name="till", source=str(file))
-    await node.node.feeds.run("till", FeedTrigger.MANUAL)
+    await get_scheduler(node.node).run("till", FeedTrigger.MANUAL)
     file.write_text("sku,title,price\na0,Nail 0,0.15\na1,Nail 1,0.10\na2,Nail 2,cheap\n", "utf-8")
-    await node.node.feeds.run("till", FeedTrigger.MANUAL)
-    await node.node.feeds.queue_sale("a0", "", -2, reference="receipt 1")
+    await get_scheduler(node.node).run("till", FeedTrigger.MANUAL)
+    await get_scheduler(node.node).queue_sale("a0", "", -2, reference="receipt 1")
     text = await reload_until_shown(member, "/admin/feeds/till", "could not be deducted")
     assert "row 4: price: 'cheap' is not a price" in text
     assert "€0.10 €0.15" in text

@@ -11,7 +11,6 @@ from unittest.mock import Mock
 import pytest
 from aiohttp import web
 
-from coopnode.catalog.publication_status import list_feed_warnings
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import Message, use_locale
 from coopnode.inventory.exporters import operations as export_operations
@@ -19,6 +18,7 @@ from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.feeds import file_source, safety_checks
+from coopnode.modules.feeds.hooks import list_warnings
 from coopnode.modules.feeds.models import build_feed_config
 from coopnode.modules.feeds.rpc_schemas import GetFeedLog, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunStatus
@@ -249,7 +249,7 @@ async def test_stored_errors_are_translated_when_shown(member: FeedHarness) -> N
     member.add_feed(path)
     await member.run_feed()
     with use_locale("de"):
-        (warning,) = member.context.database.read(list_feed_warnings)
+        (warning,) = member.context.database.read(list_warnings)
         expected = Message("File {path} does not exist. Check the path.", path=path).translate()
     assert "does not exist" not in expected
     assert warning.endswith(expected)

@@ -164,7 +164,7 @@ async def test_lost_response_counts_twice_without_idempotency_key(
 ) -> None:
     """Control for the previous test."""
     keys = iter("ab")
-    monkeypatch.setattr("coopnode.modules.feeds.writeback.jobs.get_idempotency_key", lambda _: next(keys))
+    monkeypatch.setattr("coopnode.modules.feeds.writeback.service.get_idempotency_key", lambda _: next(keys))
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_feed("shop")

@@ -16,6 +16,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core.context import open_context
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
+from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.hosting.supervisor import build_tenant_environment
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
 from coopnode.node.archives import archive
@@ -75,7 +76,7 @@ async def test_imported_feeds_reach_neither_files_nor_the_private_network(tmp_pa
         with closing(MemberNode(*open_context(move_to_host(coop).data_dir, Environment(), None))) as tenant:
             async with running_node(tenant) as running:
                 for kind in sources:
-                    run = await running.node.feeds.run(kind, FeedTrigger.MANUAL)
+                    run = await get_scheduler(running.node).run(kind, FeedTrigger.MANUAL)
                     assert ("private network" if kind == "url" else "cannot read files") in str(run.error_message)
 
 

@@ -20,6 +20,7 @@ from coopnode.inventory.rpc_schemas import (
 )
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
+from coopnode.modules.feeds.service import get_scheduler
 from coopnode.node.runtime import NodeRuntime
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, MemberNode, listing_record
@@ -89,7 +90,7 @@ async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_pat
         shop.run_operation(rpc(AddImportRows), rows=[listing_record("P3", "A jug")])
     (tmp_path / "stock.csv").write_text("sku,title\nP3,A jug\n", "utf-8")
     shop.run_operation(rpc(AddFeed), name="till", source=str(tmp_path / "stock.csv"))
-    run = await NodeRuntime(shop.context).feeds.run("till", FeedTrigger.MANUAL)
+    run = await get_scheduler(NodeRuntime(shop.context)).run("till", FeedTrigger.MANUAL)
     assert "used up its storage space" in str(run.error_message)
     shop.run_operation(rpc(RemoveListing), sku="P1")
     assert list_skus(shop) == ["P2"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from coopnode.modules.storefronts.addresses import get_origin
+from coopnode.node.https.addresses import get_origin
 
 
 def test_long_host_is_refused_before_it_is_encoded() -> None:

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.hub.postgres.dialect import get_table_layouts
 from coopnode.modules.hub.postgres.transfer import PROGRESS_KEY, clear_database, transfer_database
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.storage import Database, StorageError, Transaction, open_database, snapshot
+from coopnode.storage.table_layouts import get_table_layouts
 from tests.support import postgres
 
 LISTING_COUNT = 3_000

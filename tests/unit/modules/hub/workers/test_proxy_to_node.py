@@ -11,8 +11,9 @@ from aiohttp import hdrs, web
 from aiohttp.test_utils import TestServer
 from multidict import CIMultiDict
 
-from coopnode.modules.hub.workers.proxy_to_node import WORKER_VIA, NodeProxy, filter_proxy_headers
+from coopnode.modules.hub.workers.proxy_to_node import WORKER_VIA, NodeProxy
 from coopnode.web.middleware import responses
+from coopnode.web.middleware.reverse_proxy import filter_proxy_headers
 
 
 def proxy_server(url: str) -> TestServer:

@@ -16,14 +16,14 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.core.jobs import JobKind, JobResult
+from coopnode.core.jobs import JobResult
 from coopnode.core.post_commit import PostCommit
 from coopnode.modules.feeds import connectors, credentials, models
 from coopnode.modules.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import FILE_KINDS
 from coopnode.modules.feeds.tables import FeedTable
-from coopnode.modules.feeds.writeback.tables import WRITEBACK_JOB, FeedSaleRow, FeedSaleStatus, FeedSaleTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleStatus, FeedSaleTable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
@@ -158,21 +158,3 @@ def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSal
 def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]:
     pending = tx.table(FeedSaleTable).list_unreported(sale.feed, sale.settled_ms)
     return [other for other in pending if (other.sku, other.location) == (sale.sku, sale.location)]
-
-
-def _abandon_sale(tx: Transaction, context: NodeContext, job: JobRow) -> None:
-    sale = tx.table(FeedSaleTable).get(job.key)
-    if sale is not None and sale.status is FeedSaleStatus.PENDING:
-        tx.table(FeedSaleTable).update(replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=context.env.now_ms()))
-
-
-JOB_KINDS = (
-    JobKind(
-        WRITEBACK_JOB,
-        Message("Stock update in the source system"),
-        lambda node, job: node.feeds.sales.run_job(job),
-        RETRY_DELAYS_S,
-        never_gives_up=True,
-        discard=_abandon_sale,
-    ),
-)

@@ -10,7 +10,7 @@ import msgspec
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.modules.storefronts.rpc_schemas import DomainStatus
+from coopnode.node.https.models import DomainStatus
 
 _LABEL = "[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?"
 _DOMAIN = re.compile(rf"(?=.{{4,253}}$)(?:{_LABEL}\.)+(?=[a-z]){_LABEL}")

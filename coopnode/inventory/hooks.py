@@ -1,0 +1,19 @@
+"""The hook for products whose stock another system keeps."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from coopnode.core.hooks import Hook
+from coopnode.storage import Transaction
+
+
+class ReportSale(Protocol):
+    """Queues a change of stock, in whole units, for the source system. Idempotent for each *reference*."""
+
+    def __call__(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> object: ...
+
+
+@Hook
+def find_stock_source(tx: Transaction, sku: str) -> ReportSale | None:
+    """Return how to tell the system that a product comes from about a sale, or None if it comes from none."""

@@ -1,0 +1,58 @@
+"""How feeds take part in sales, imports and the status."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import Message, _, ngettext, translate_message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
+from coopnode.inventory import hooks as inventory_hooks
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
+from coopnode.storage import Transaction
+
+MAX_SILENT_SALE_ATTEMPTS = 3
+"""Failed attempts to report a sale to a connected shop before the operator is warned."""
+
+
+@core_hooks.list_warnings.implement
+def list_warnings(tx: Transaction) -> list[str]:
+    """Return warnings about inventory feeds that need the operator's attention."""
+    warnings = []
+    for feed in tx.table(FeedTable).list_all():
+        if feed.pending_confirmation is not None:
+            text = _(
+                "Feed {name} is paused and needs confirmation: {reason} Check the source and, if it is correct, "
+                "run `coopnode feed accept {name}`.",
+                name=feed.name,
+                reason=translate_message(feed.last_error or ""),
+            )
+        elif feed.failures:
+            text = _(
+                "Feed {name} is failing: {reason}", name=feed.name, reason=translate_message(feed.last_error or "")
+            )
+        else:
+            continue
+        warnings.append(text)
+    for name, number, reason in tx.table(FeedSaleTable).list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
+        warnings.append(
+            ngettext(
+                "{name} has not been notified of {number} sale made here: {reason} It may oversell the item.",
+                "{name} has not been notified of {number} sales made here: {reason} It may oversell the items.",
+                number,
+                name=name,
+                reason=translate_message(reason or ""),
+            )
+        )
+    return warnings
+
+
+@inventory_hooks.find_stock_source.implement
+def find_stock_source(tx: Transaction, sku: str) -> inventory_hooks.ReportSale | None:
+    """Claim the products that a feed has imported."""
+    return None if tx.table(FeedTable).get_origin(sku) is None else tx.table(FeedSaleTable).add
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Name the feeds, whose source systems would otherwise not hear of sales."""
+    return [Message("Feed: {name}", name=feed.name) for feed in tx.table(FeedTable).list_all()]
