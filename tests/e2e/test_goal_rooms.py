@@ -14,7 +14,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.common.errors import NodeError
-from coopnode.modules.hub.postgres import dialect
+from coopnode.storage.table_layouts import get_table_layouts
 from tests.browser.conftest import browser as browser  # Shared with the browser tests.
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.e2e.test_order_messaging import wait_for_relays
@@ -62,9 +62,7 @@ def wait_for_items(shop: ShopProcess, room: str, kind: str, number: int) -> Any:
 def stores_text(shop: ShopProcess, text: str) -> bool:
     """Return whether the text occurs in any file or database row of the node."""
     in_files = any(text.encode() in path.read_bytes() for path in shop.home.rglob("*") if path.is_file())
-    return in_files or any(
-        text in repr(shop.query_rows(f"SELECT * FROM {name}")) for name in dialect.get_table_layouts()
-    )
+    return in_files or any(text in repr(shop.query_rows(f"SELECT * FROM {name}")) for name in get_table_layouts())
 
 
 async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> None:

@@ -1497,17 +1497,17 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/api/webhooks.py",
+        "coopnode/modules/feeds/api.py",
         (
             "        if not webhooks.verify_webhook(settings, secret, request.headers, body):",
             "        if False:",
-            "unit/web/api/test_webhooks.py::test_signed_webhook_triggers_a_feed_run",
+            "unit/modules/feeds/test_api.py::test_signed_webhook_triggers_a_feed_run",
         ),
         (
             "            if hmac.compare_digest(webhooks.get_webhook_token(node.context.keys, "
             "settings).encode(), token.encode()):",
             "            if True:",
-            "unit/web/api/test_webhooks.py::test_webhook_url_is_unguessable_and_body_is_limited",
+            "unit/modules/feeds/test_api.py::test_webhook_url_is_unguessable_and_body_is_limited",
         ),
     ),
     *_in_file(

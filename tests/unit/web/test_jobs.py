@@ -11,10 +11,12 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.features import get_index
 from coopnode.common.i18n import Message
 from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, JobKind, set_aside
-from coopnode.node import job_kinds, job_runner
+from coopnode.node import job_runner
 from coopnode.node.doctor.data_directory_checks import run_checks
+from coopnode.node.registry import get_job_kind
 from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.guests.emails import QueuedEmail, erase_emails, queue_email
@@ -60,9 +62,8 @@ async def list_recipients(shop: RunningNode, smtp: FakeSmtpServer) -> list[str]:
 
 
 def test_every_registered_kind_is_declared() -> None:
-    assert [
-        name for name, module in job_kinds._JOB_MODULES.items() if job_kinds.get_job_kind(name) not in module.JOB_KINDS
-    ] == []
+    for name, ((manifest, file),) in get_index("jobs").items():
+        assert get_job_kind(name) in manifest.import_file(file).JOB_KINDS
 
 
 async def test_bad_email_delays_no_other(shop: RunningNode, smtp: FakeSmtpServer) -> None:

@@ -59,9 +59,10 @@ async def test_signed_webhook_triggers_a_feed_run(node: RunningNode) -> None:
         headers = {"X-WC-Webhook-Signature": sign(secret, long)}
         assert (await node.request("POST", path, data=long, headers=headers)).status == 204
         async with asyncio.timeout(20):
-            while not (runs := await node.node.read(lambda tx: tx.table(FeedTable).list_runs("shop", 1))):  # noqa: ASYNC110
+            runs: list[str] = []
+            while '"trigger":"webhook"' not in "".join(runs):  # a new feed is also due by its schedule
                 await asyncio.sleep(0.02)
-    assert '"trigger":"webhook"' in runs[0]
+                runs = await node.node.read(lambda tx: tx.table(FeedTable).list_runs("shop", 5))
 
 
 async def test_without_signature_check_any_caller_is_accepted(
