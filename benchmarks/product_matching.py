@@ -16,6 +16,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Any
 
 from benchmarks.datasets.product_pairs import JudgedPair
 from coopnode.catalog import product_matching
@@ -28,7 +29,7 @@ _FIELDS = {"name": "title", "title": "title", "manufacturer": "brand", "brand": 
 def load_pairs(directory: Path, split: str) -> list[JudgedPair]:
     """Read one split, whose lines are two records of "COL name VAL value" and a label, separated by tabs."""
 
-    def parse(record: str) -> dict[str, str]:
+    def parse(record: str) -> Any:
         columns = (column.partition(" VAL ") for column in record.split("COL ")[1:])
         return {_FIELDS[name]: value.strip() for name, _, value in columns if name in _FIELDS}
 
@@ -45,7 +46,7 @@ def compute_f1(pairs: Sequence[JudgedPair], predictions: Sequence[bool]) -> floa
 def fit_tfidf(training: Sequence[JudgedPair], evaluated: Sequence[JudgedPair]) -> Callable[[JudgedPair], bool]:
     """Return the baseline classifier. Document frequencies come from the listings of both splits."""
 
-    def split(listing: dict[str, str]) -> tuple[str, ...]:
+    def split(listing: Any) -> tuple[str, ...]:
         return tuple(re.findall(r"\w+", " ".join(listing.values())))
 
     documents = {split(listing) for pair in (*training, *evaluated) for listing in (pair.first, pair.second)}

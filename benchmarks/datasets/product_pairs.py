@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from coopnode.catalog.product_matching import build_profile, match_products
+from coopnode.protocol.catalog.listings import ListingRecord
 
 _PATH = Path(__file__).with_name("pairs.txt")
 _FIELDS = frozenset({"gtin", "mpn", "brand", "unit"})
@@ -18,8 +18,8 @@ class JudgedPair:
     """Two listings and whether they are the same product."""
 
     is_same: bool
-    first: dict[str, Any]
-    second: dict[str, Any]
+    first: ListingRecord
+    second: ListingRecord
 
     @property
     def is_merged(self) -> bool:
@@ -35,15 +35,15 @@ def load_pairs() -> Iterator[JudgedPair]:
             yield JudgedPair({"same": True, "other": False}[verdict], _parse_listing(first), _parse_listing(second))
 
 
-def _parse_listing(text: str) -> dict[str, Any]:
+def _parse_listing(text: str) -> ListingRecord:
     title, *fields = text.split("; ")
-    listing: dict[str, Any] = {"title": title}
+    listing: ListingRecord = {"title": title}
     for field in fields:
         name, value = field.split("=")
         if name == "pack":
             listing["pack_milli"] = round(float(value) * 1_000)
         elif name in _FIELDS:
-            listing[name] = value
+            listing[name] = value  # type: ignore[literal-required]
         else:
             listing.setdefault("attributes", {})[name] = value
     return listing

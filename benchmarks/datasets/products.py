@@ -74,7 +74,7 @@ def _load_grocery_products() -> list[JudgedProduct]:
 def load_example_products() -> list[JudgedProduct]:
     """Return only the products of the example catalogs."""
     return [
-        JudgedProduct(item.sku, item.listing.get("category", ["-"])[-1], item.listing)
+        JudgedProduct(item.sku, item.listing.get("category", ["-"])[-1], dict(item.listing))
         for path in sorted(EXAMPLE_STOCK_DIR.glob("*.csv"))
         for item in read_listings(path)
         if isinstance(item, ImportedListing)

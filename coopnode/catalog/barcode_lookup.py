@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import MAX_PAGE_SIZE, ProductGrouping, SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
@@ -28,7 +29,7 @@ class BarcodeLookupResult:
     """Suggested listing fields, for the seller to confirm."""
     sellers: tuple[str, ...] = ()
     """Names of the members that sell the product."""
-    image_listing: Json | None = None
+    image_listing: ListingView | None = None
     """The listing that the suggested `image_urls` come from."""
 
 

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from coopnode.catalog import product_identity, product_matching
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search.documents import hash_listing
 from coopnode.catalog.search_service import SearchService
-from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
 
 
-def load_variants(search_service: SearchService, tx: Transaction, catalog: CatalogReader, listing: Json) -> list[Json]:
+def load_variants(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, listing: ListingView
+) -> list[ListingView]:
     """Return all variants of a listing including itself, or nothing if it is the only one."""
     member_id = bytes.fromhex(listing["member"])
     skus = sorted({listing["sku"], *search_service.list_variants(tx, member_id, listing)})
@@ -23,7 +25,7 @@ def load_variants(search_service: SearchService, tx: Transaction, catalog: Catal
     return family if len(family) > 1 else []
 
 
-def select_featured_offer(reference: Json, offers: Sequence[Json]) -> Json:
+def select_featured_offer(reference: ListingView, offers: Sequence[ListingView]) -> ListingView:
     """Return the first of *offers* that may be sold under the *reference* offer's title and images.
 
     A shared code is not enough, because any seller can copy it onto something else.
@@ -33,7 +35,7 @@ def select_featured_offer(reference: Json, offers: Sequence[Json]) -> Json:
     return next((offer for offer, other in profiles if product_matching.is_worded_alike(profile, other)), reference)
 
 
-def get_product_id(listing: Json) -> int:
+def get_product_id(listing: ListingView) -> int:
     """Return the product ID under which the search index has a listing."""
     return next(filter(None, product_identity.compute_fingerprints(listing)), 0) or hash_listing(
         bytes.fromhex(listing["member"]), listing["sku"].encode()

@@ -11,22 +11,21 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
-from typing import Any
 
 from msgspec import structs
 
 from coopnode.catalog import product_identity, product_matching
 from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchResults
 from coopnode.catalog.product_identity import ProductMatchKind
+from coopnode.protocol.catalog.listings import ListingRecord
 
-Listing = Mapping[str, Any]
 MAX_SIMILAR = 8
 _CODE_DIGITS = re.compile(r"\d\d+")
 _POSSIBLE_MODEL = re.compile(r"[^\W\d]-?\d[\w-]*\d|\d\d-?[^\W\d]+\d|\d[\d-]{5}")
 
 
 def merge_products(
-    results: SearchResults, grouping: ProductGrouping, get_listing: Callable[[OfferHit], Listing | None]
+    results: SearchResults, grouping: ProductGrouping, get_listing: Callable[[OfferHit], ListingRecord | None]
 ) -> SearchResults:
     """Return a page of search results with duplicate products merged. *grouping* sets how strictly they must match."""
     if grouping is ProductGrouping.NONE:
@@ -46,7 +45,7 @@ def merge_products(
 
 
 def find_merge_targets(
-    listings: Mapping[int, Listing], grouping: ProductGrouping = ProductGrouping.SIMILAR
+    listings: Mapping[int, ListingRecord], grouping: ProductGrouping = ProductGrouping.SIMILAR
 ) -> dict[int, int]:
     """Map the ID of each duplicate product to the ID of the one to merge it into, given a listing of each product.
 
@@ -75,7 +74,7 @@ def find_merge_targets(
     return {key: targets.get(target, target) for key, target in targets.items()}
 
 
-def choose_reference(offers: Sequence[tuple[bytes, Listing]], get_seniority: Callable[[bytes], int]) -> int:
+def choose_reference(offers: Sequence[tuple[bytes, ListingRecord]], get_seniority: Callable[[bytes], int]) -> int:
     """Return the index of the offer, given as (member ID, listing), whose text and images describe the product.
 
     It has the title that most sellers use; among equals, the seller with the lowest *seniority* value wins. Nothing
@@ -87,7 +86,7 @@ def choose_reference(offers: Sequence[tuple[bytes, Listing]], get_seniority: Cal
 
 
 def select_similar(
-    offer: OfferHit, listing: Listing, candidates: Iterable[tuple[ProductHit, Listing]]
+    offer: OfferHit, listing: ListingRecord, candidates: Iterable[tuple[ProductHit, ListingRecord]]
 ) -> list[ProductHit]:
     """Return the candidates that are similar to an offer, the most likely first, and one of each family of variants."""
     profile = product_matching.build_profile(listing)
@@ -107,7 +106,7 @@ def select_similar(
     return similar
 
 
-def _list_candidate_pairs(listings: Mapping[int, Listing]) -> set[tuple[int, int]]:
+def _list_candidate_pairs(listings: Mapping[int, ListingRecord]) -> set[tuple[int, int]]:
     """Return the pairs worth comparing. This runs for every search, and usually finds none without parsing a title."""
     kinds = set(map(product_identity.get_match_kind, listings))
     if kinds == {ProductMatchKind.GTIN}:

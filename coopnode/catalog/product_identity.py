@@ -14,13 +14,14 @@ from enum import IntEnum
 from functools import lru_cache
 from hashlib import blake2b
 from types import MappingProxyType
-from typing import Annotated, Any, TypedDict
+from typing import Annotated, TypedDict, cast
 
 import msgspec
 
 from coopnode.catalog import title_structure, unit_prices
 from coopnode.catalog.search import tokenizer
 from coopnode.common.units import BaseAmount, BaseUnit
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 
 
 class ProductMatchKind(IntEnum):
@@ -64,7 +65,7 @@ _format_amount = lru_cache(maxsize=4_096)(repr)  # Amounts repeat within a catal
 _decode_identity = msgspec.msgpack.Decoder(_IdentityFields).decode
 
 
-def decode_identity(value: bytes) -> Mapping[str, Any] | None:
+def decode_identity(value: bytes) -> ListingRecord | None:
     """Decode the fields of a listing record that identify its product, or return None if they are malformed.
 
     This is much faster than validating the whole record.
@@ -73,7 +74,7 @@ def decode_identity(value: bytes) -> Mapping[str, Any] | None:
         fields = _decode_identity(value)
     except (ValueError, RecursionError):
         return None
-    return fields if "title" in fields else None
+    return cast(ListingRecord, fields) if "title" in fields else None
 
 
 def compute_product_id(
@@ -108,7 +109,7 @@ def compute_family_id(member_id: bytes, variant_of: str) -> int:
     return int.from_bytes(blake2b(member_id + variant_of.encode(), digest_size=8).digest()) if variant_of else 0
 
 
-def compute_fingerprints(listing: Mapping[str, Any]) -> Fingerprints:
+def compute_fingerprints(listing: ListingDetails) -> Fingerprints:
     """Return a listing's fingerprints by GTIN, by brand and MPN, and by title. The first that is not 0 is its ID."""
     amount, brand = get_package_amount(listing), listing.get("brand", "")
     return (
@@ -118,7 +119,7 @@ def compute_fingerprints(listing: Mapping[str, Any]) -> Fingerprints:
     )
 
 
-def get_package_amount(listing: Mapping[str, Any]) -> BaseAmount | None:
+def get_package_amount(listing: ListingDetails) -> BaseAmount | None:
     """Return how much one package of a listing contains, by its unit or else its title. None stands for one piece."""
     return _resolve_amount(listing["title"], unit_prices.get_listing_amount(listing), listing.get("unit", ""))
 

@@ -11,13 +11,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import accumulate
 from math import sqrt
-from typing import Any
 
 from coopnode.catalog import product_identity, title_structure
 from coopnode.catalog.product_identity import Fingerprints, ProductMatchKind
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.title_structure import CODE, COUNT, NAME, NUMBER, QUALITY, split_word_list
 from coopnode.common.units import BaseAmount
+from coopnode.protocol.catalog.listings import ListingDetails
 
 MIN_SIMILARITY = -1.0
 """In log odds: about one chance in four."""
@@ -62,7 +62,7 @@ class ProductProfile:
     """All runs of four characters in `joined_text`."""
 
 
-def build_profile(listing: Mapping[str, Any]) -> ProductProfile:
+def build_profile(listing: ListingDetails) -> ProductProfile:
     """Analyze a listing record, or a listing from `CatalogReader`."""
     title, brand = listing["title"], listing.get("brand", "")
     mpn = product_identity.normalize_mpn(listing.get("mpn", ""))
@@ -137,7 +137,7 @@ def is_contradictory(first: ProductProfile, second: ProductProfile) -> bool:
     return not _CONDITIONS.isdisjoint(first.words ^ second.words)
 
 
-def list_search_texts(listing: Mapping[str, Any]) -> list[str]:
+def list_search_texts(listing: ListingDetails) -> list[str]:
     """Return search texts that together find most listings of the same or a similar product."""
     words = re.findall(r"[^\W\d_]{3,}", _DETAILS.split(listing["title"], 1)[0])
     codes = [word for word in listing["title"].split() if _is_model_number(tokenizer.normalize_code(word))]

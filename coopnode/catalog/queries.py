@@ -12,12 +12,13 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from hashlib import sha256
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar, cast
 
 from coopnode.catalog.badges import list_badges
 from coopnode.catalog.categories.classifier import classify_listing
 from coopnode.catalog.categories.mappings import load_mappings
 from coopnode.catalog.categories.tree import Category, CategoryTree, build_tree
+from coopnode.catalog.listing_views import ListingView, StockView
 from coopnode.catalog.models import ListingHits
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.skipped_records import load_valid_counts
@@ -32,6 +33,7 @@ from coopnode.p2p import remote_catalogs
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.durations import DAY_MS
@@ -138,7 +140,7 @@ class _CachedState:
     """Number of members whose listings are not replicated. Computed together with `signed_at_ms`."""
     streams: dict[bytes, StreamState | None] = field(default_factory=dict)
     members: dict[bytes, _MemberSummary] = field(default_factory=dict)
-    listings: dict[tuple[bytes, str], Json] = field(default_factory=dict)
+    listings: dict[tuple[bytes, str], ListingView] = field(default_factory=dict)
     extras: dict[str, Any] = field(default_factory=dict)
     """Values cached by higher layers, by name."""
 
@@ -162,7 +164,7 @@ class ListingPricer(Protocol):
 
     customer_id: bytes
 
-    def apply(self, listing: Json) -> Json:
+    def apply(self, listing: ListingView) -> ListingView:
         """Return a copy of the listing with the customer's prices. The argument is shared and must not be changed."""
 
 
@@ -212,7 +214,7 @@ class CatalogReader:
     def _valid_counts(self) -> dict[bytes, int]:
         return load_valid_counts(self._tx)
 
-    def list_listing_categories(self, listing: Json) -> tuple[Category, ...]:
+    def list_listing_categories(self, listing: ListingView) -> tuple[Category, ...]:
         """Return the co-op's categories that a listing is in, from the top down."""
         member = listing["member"]
         mappings = self.get_or_compute(f"categories/{member}", lambda: load_mappings(self._tx, bytes.fromhex(member)))
@@ -220,7 +222,7 @@ class CatalogReader:
         path = classify_listing(own_path, listing["title"], listing.get("language", ""), mappings)
         return self.categories.list_ancestors(path)
 
-    def personalize(self, listing: Json) -> Json:
+    def personalize(self, listing: ListingView) -> ListingView:
         """Return a listing with the special prices, if any, that its seller grants to the signed-in customer."""
         return listing if self._prices is None else self._prices.apply(listing)
 
@@ -247,7 +249,7 @@ class CatalogReader:
         """Load listings, given as (member ID, SKU), in one round trip. Call it before reading many of them."""
         remote_catalogs.prefetch_listings(self._tx, keys)
 
-    def get_listing(self, member_id: bytes, sku: str) -> Json | None:
+    def get_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Return a listing with its stock, or None if it is missing, invalid or hidden."""
         cache_key = (member_id, sku)
         listing = self._cache.listings.get(cache_key)
@@ -260,7 +262,7 @@ class CatalogReader:
             self._cache.listings[cache_key] = listing
         return self.personalize(self._add_ages(listing))
 
-    def list_listings_after(self, member_id: bytes, key_hash: bytes) -> tuple[list[Json], bytes | None]:
+    def list_listings_after(self, member_id: bytes, key_hash: bytes) -> tuple[list[ListingView], bytes | None]:
         """Return the next batch of a member's listings and the cursor after it, which is None at the end.
 
         Listings are ordered by the SHA-256 of their keys, so the order is stable under inserts and deletes.
@@ -298,15 +300,15 @@ class CatalogReader:
             and (member_id not in self._valid_counts or _decode_record(LISTING, key, value) is not None)
         ]
 
-    def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> Json | None:
+    def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> ListingView | None:
         """Build a listing without ages from encoded records, or return None if it is invalid or hidden."""
-        listing_record = _decode_record(LISTING, records.make_listing_key(sku), listing)
+        listing_record = cast("ListingRecord | None", _decode_record(LISTING, records.make_listing_key(sku), listing))
         if listing_record is None or not self.visibility.shows_listing(head.stream.member_id, sku, listing_record):
             return None
         stock_record = None if stock is None else _decode_record(STOCK, records.make_stock_key(sku), stock)
         return self._format_listing(head, sku, listing_record, stock_record)
 
-    def _add_ages(self, listing: Json) -> Json:
+    def _add_ages(self, listing: ListingView) -> ListingView:
         stock = [entry | {"age_s": self._compute_age_s(entry["updated_at_ms"])} for entry in listing["stock"]]
         return listing | {"stock": stock, "age_s": self._compute_age_s(listing["as_of_ms"])}
 
@@ -453,7 +455,7 @@ class CatalogReader:
             self._cache.streams[member_id] = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
         return self._cache.streams[member_id]
 
-    def _load_listing(self, member_id: bytes, sku: str) -> Json | None:
+    def _load_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Load a listing with its stock. The `age_s` fields are left out, because they depend on the current time."""
         head = self._get_head(member_id)
         try:
@@ -469,25 +471,25 @@ class CatalogReader:
             )
             return decoded and decoded | {"is_stale": remote.is_stale}
         stream = StreamId(member_id, STREAM_PUBLIC)
-        listing = self._get_record(stream, LISTING, key)
+        listing = cast("ListingRecord | None", self._get_record(stream, LISTING, key))
         if listing is None or not self.visibility.shows_listing(member_id, sku, listing):
             return None
         return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
 
-    def _format_listing(self, head: SignedHead, sku: str, listing: Json, stock: Json | None) -> Json:
+    def _format_listing(self, head: SignedHead, sku: str, listing: ListingRecord, stock: Json | None) -> ListingView:
         """Return a listing and its stock as a JSON-ready dict, without the time-dependent `age_s` fields."""
         return {
             "member": head.stream.member_id.hex(),
             "member_name": self.get_member_name(head.stream.member_id),
             "sku": sku,
-            **_select_fields(listing, LISTING_FIELDS),
+            **cast(ListingView, _select_fields(listing, LISTING_FIELDS)),
             "price": format_listing_price(listing),
             "stock": [] if stock is None else [_format_stock(stock, head)],
             "as_of_ms": head.signed_at_ms,
             "state_root": head.state_root.hex(),
         }
 
-    def _decode_row(self, head: SignedHead, key: bytes, value: bytes) -> Json | None:
+    def _decode_row(self, head: SignedHead, key: bytes, value: bytes) -> ListingView | None:
         """Build a listing from its stored key and value and add its stock. Return None if the listing is invalid."""
         sku = parse_sku(key)
         if sku is None:
@@ -544,7 +546,7 @@ def _decode_record(collection: str, key: bytes, value: bytes) -> Json | None:
         return None
 
 
-def _format_stock(stock: Json, head: SignedHead) -> Json:
+def _format_stock(stock: Json, head: SignedHead) -> StockView:
     quantity = stock.get("quantity_milli")
     return {
         "location": "",

@@ -11,10 +11,10 @@ read-only and thread-safe.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar, assert_never
+from typing import TypeVar, assert_never
 
 from msgspec import structs
 
@@ -32,7 +32,6 @@ from coopnode.catalog.models import (
     SearchQuery,
     SearchResults,
 )
-from coopnode.catalog.product_grouping import Listing
 from coopnode.catalog.queries import CatalogReader, get_category_tree
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
@@ -42,6 +41,7 @@ from coopnode.core.context import NodeContext
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.errors import ProtocolError
@@ -154,7 +154,7 @@ class SearchService:
         similar = product_grouping.select_similar(reference, listings[reference], candidates.values())
         return OfferComparison(reference, tuple(same), (*similar, *disputed)[: product_grouping.MAX_SIMILAR])
 
-    def list_variants(self, tx: Transaction, member_id: bytes, listing: Listing) -> list[str]:
+    def list_variants(self, tx: Transaction, member_id: bytes, listing: ListingDetails) -> list[str]:
         """Return the SKUs in a listing's family of variants, which may include its own."""
         if "variant_of" not in listing:
             return []
@@ -235,7 +235,7 @@ class SearchService:
                 checked[offer] = structs.replace(offer, distance_m=distance_m)
         return checked
 
-    def _find_candidates(self, tx: Transaction, listing: Listing) -> dict[int, tuple[ProductHit, Listing]]:
+    def _find_candidates(self, tx: Transaction, listing: ListingRecord) -> dict[int, tuple[ProductHit, ListingRecord]]:
         """Search for products that may equal or resemble a listing, and return one offer of each by product ID."""
         candidates = {}
         for text in product_matching.list_search_texts(listing):
@@ -306,7 +306,7 @@ def _drop_unknown_sellers(results: SearchResults, context: NodeContext) -> Searc
     return _drop_unknown_categories(replace(results, facets=tuple(facets)), get_category_tree(context))
 
 
-def _get_identity(tx: Transaction, offer: OfferHit) -> Listing | None:
+def _get_identity(tx: Transaction, offer: OfferHit) -> ListingRecord | None:
     """Return the fields of an offer that identify its product, or None if it was deleted."""
     if (remote := remote_catalogs.read_listing(tx, offer.member_id, offer.sku)) is not None:
         value = remote.listing.value
@@ -315,10 +315,10 @@ def _get_identity(tx: Transaction, offer: OfferHit) -> Listing | None:
     return None if value is None else product_identity.decode_identity(value)
 
 
-def _get_listing(tx: Transaction, member_id: bytes, sku: str) -> Mapping[str, Any] | None:
+def _get_listing(tx: Transaction, member_id: bytes, sku: str) -> ListingRecord | None:
     key = sku.encode()
     value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, key)
     try:
-        return None if value is None else records.decode_record(LISTING, key, value)
+        return None if value is None else records.decode_listing(key, value)
     except ProtocolError:
         return None

@@ -12,8 +12,10 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any
 
+from coopnode.catalog.listing_views import PriceView
 from coopnode.common.money import format_minor
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit, find_unit
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal
 
 _TITLE_AMOUNT_PATTERN = re.compile(r"(\d\d*)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
@@ -40,7 +42,7 @@ def get_measure_unit(listing: Mapping[str, Any]) -> str:
     return unit if is_measured else ""
 
 
-def get_quantity_step(listing: Mapping[str, Any]) -> Quantity:
+def get_quantity_step(listing: ListingDetails) -> Quantity:
     """Return the quantity of which buyers can order multiples.
 
     Without a `quantity_step`, goods priced per kilogram, liter or meter are divisible, unless a barcode, a deposit or a
@@ -56,16 +58,16 @@ def get_quantity_step(listing: Mapping[str, Any]) -> Quantity:
     return Decimal("0.001") if is_loose else 1
 
 
-def format_listing_price(listing: Mapping[str, Any]) -> dict[str, Any] | None:
+def format_listing_price(listing: ListingRecord) -> PriceView | None:
     """Return the price of a listing record in the form of `ListingPriceSchema`, or None if it has none."""
     if "price_minor" not in listing:
         return None
     minor, currency, base_quantity = listing["price_minor"], listing["currency"], listing.get("base_quantity", 1)
-    price = {"minor": minor, "currency": currency, "text": format_minor(minor, currency, base_quantity)}
+    price: PriceView = {"minor": minor, "currency": currency, "text": format_minor(minor, currency, base_quantity)}
     return price if base_quantity == 1 else price | {"base_quantity": base_quantity}
 
 
-def to_piece_price(price_minor: int, listing: Mapping[str, Any]) -> int:
+def to_piece_price(price_minor: int, listing: ListingDetails) -> int:
     """Convert one of a listing's prices to that of a single unit, rounded up, for uses that know no base quantity."""
     return -(-price_minor // int(listing.get("base_quantity", 1)))
 

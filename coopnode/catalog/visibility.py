@@ -9,17 +9,18 @@ unaffected and a decision takes effect, or is undone, without reindexing.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.catalog.moderation import (
     HidingRecord,
     ModerationTarget,
@@ -69,7 +70,7 @@ class CatalogVisibility:
         is_barred = roster is not None and member_id in roster.members and not roster.can_sell(member_id)
         return not is_barred and "" not in self._skus.get(member_id, ())
 
-    def shows_listing(self, member_id: bytes, sku: str, listing: Mapping[str, Any] | None) -> bool:
+    def shows_listing(self, member_id: bytes, sku: str, listing: ListingDetails | None) -> bool:
         """Return whether a listing is shown. Without its decoded record, only its seller and SKU are checked."""
         if not self.shows_member(member_id) or sku in self._skus.get(member_id, ()):
             return False
@@ -83,7 +84,7 @@ class CatalogVisibility:
         listing = None
         if value is not None and self._fingerprints.get(member_id):
             with suppress(ProtocolError):
-                listing = records.decode_record(LISTING, sku.encode(), value)
+                listing = records.decode_listing(sku.encode(), value)
         return self.shows_listing(member_id, sku, listing)
 
     def shows_stored(self, tx: Transaction, member_id: bytes, sku: str) -> bool:

@@ -31,7 +31,7 @@ def publish_records(
     return context.publish(tx)
 
 
-def encode_own_record(collection: str, key: bytes, value: Json) -> bytes:
+def encode_own_record(collection: str, key: bytes, value: Mapping[str, object]) -> bytes:
     """Validate and encode a record that this member is about to publish. Raises InvalidInputError."""
     try:
         return records.encode_record(collection, key, value)

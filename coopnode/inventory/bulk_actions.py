@@ -9,7 +9,6 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -23,6 +22,7 @@ from coopnode.inventory.rpc_schemas import (
     ProductsUpdated,
     UpdateProducts,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.storage import Transaction
 
 MAX_BULK_PRODUCTS = 1_000
@@ -70,7 +70,7 @@ def _prepare_action(
     match request.action:
         case "publish" | "unpublish":
             is_published = request.action == "publish"
-            return lambda item: operations.queue_listing(tx, item.sku, item.listing, is_published=is_published)
+            return lambda item: operations.queue_listing(tx, item.sku, item.record, is_published=is_published)
         case "set_stock":
             quantity_milli = money.parse_quantity(value)
             return lambda item: operations.queue_quantity(tx, context, item.sku, quantity_milli)
@@ -82,14 +82,14 @@ def _prepare_action(
                     currencies=", ".join(sorted(currencies)),
                 )
             currency = currencies.pop()
-            price = {"price_minor": money.parse_price(value, currency), "currency": currency}
-            return lambda item: operations.queue_listing(tx, item.sku, _set_price(item.listing, price))
+            price: ListingRecord = {"price_minor": money.parse_price(value, currency), "currency": currency}
+            return lambda item: operations.queue_listing(tx, item.sku, _set_price(item.record, price))
         case "adjust_price":
             factor = _parse_percent_change(value)
-            return lambda item: operations.queue_listing(tx, item.sku, _scale_prices(item.listing, factor))
+            return lambda item: operations.queue_listing(tx, item.sku, _scale_prices(item.record, factor))
         case "set_category":
             category = fields.parse_category_path(value) if value else []
-            return lambda item: operations.queue_listing(tx, item.sku, _set_category(item.listing, category))
+            return lambda item: operations.queue_listing(tx, item.sku, _set_category(item.record, category))
         case "delete":
             return lambda _item: None
 
@@ -107,13 +107,13 @@ def _parse_percent_change(text: str) -> Decimal:
     return 1 + percent / 100
 
 
-def _set_price(listing: Json, price: Json) -> Json:
+def _set_price(listing: ListingRecord, price: ListingRecord) -> ListingRecord:
     if any(tier_minor > price["price_minor"] for _, tier_minor in listing.get("price_tiers", ())):
         raise InvalidInputError("Its quantity discounts would cost more than the new price.")
     return listing | price
 
 
-def _scale_prices(listing: Json, factor: Decimal) -> Json:
+def _scale_prices(listing: ListingRecord, factor: Decimal) -> ListingRecord:
     """Multiply the price and the price tiers, rounding half up to the currency's minor unit."""
     if "price_minor" not in listing:
         raise InvalidInputError("It has no price to change.")
@@ -121,15 +121,16 @@ def _scale_prices(listing: Json, factor: Decimal) -> Json:
     def scale(price_minor: int) -> int:
         return int((price_minor * factor).to_integral_value(ROUND_HALF_UP))
 
-    changes: Json = {"price_minor": scale(listing["price_minor"])}
+    changes: ListingRecord = {"price_minor": scale(listing["price_minor"])}
     if "price_tiers" in listing:
         changes["price_tiers"] = [[quantity, scale(tier_minor)] for quantity, tier_minor in listing["price_tiers"]]
     return listing | changes
 
 
-def _set_category(listing: Json, category: list[str]) -> Json:
-    others = {name: value for name, value in listing.items() if name != "category"}
-    return others | ({"category": category} if category else {})
+def _set_category(listing: ListingRecord, category: list[str]) -> ListingRecord:
+    others = listing.copy()
+    others.pop("category", None)
+    return others | {"category": category} if category else others
 
 
 OPERATIONS = (mutation(UpdateProducts, update_products),)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from itertools import chain
+from typing import cast
 
 from msgspec.structs import asdict
 
@@ -35,6 +36,7 @@ from coopnode.inventory.rpc_schemas import (
 )
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
@@ -90,7 +92,7 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
         except InvalidInputError as error:
             error.for_field(f"sku{index}")
             raise
-        queue_listing(tx, variant.sku, variant.listing, is_published=variant.is_published)
+        queue_listing(tx, variant.sku, cast(ListingRecord, variant.listing), is_published=variant.is_published)
         if variant.quantity_milli is not None:
             queue_quantity(tx, context, variant.sku, variant.quantity_milli)
     post_commit = own_records.publish_records(tx, context, ())
@@ -100,8 +102,8 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
 def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInventoryItem) -> InventoryItemDetails:
     """Return one of the member's listings with its stock, including unpublished changes."""
     key, value = require_listing(tx, context, request.sku)
-    listing = records.decode_record(LISTING, key, value)
-    return InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=listing)
+    listing = records.decode_listing(key, value)
+    return InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=dict(listing))
 
 
 def get_product_variants(tx: Transaction, context: NodeContext, request: GetProductVariants) -> ProductVariants:
@@ -123,7 +125,7 @@ def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory
     limit, offset = max(0, request.limit), max(0, request.offset)
     keys = [sku.encode() for sku in tx.inventory.search(inventory_filter, request.sort, limit, offset)]
     items = [
-        _build_item(tx, context, key, records.decode_record(LISTING, key, value))
+        _build_item(tx, context, key, records.decode_listing(key, value))
         for key in keys
         if (value := _find_listing(tx, context, key)) is not None
     ]
@@ -134,7 +136,7 @@ def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory
 # Helpers shared with the bulk actions. The caller publishes what they queue.
 
 
-def queue_listing(tx: Transaction, sku: str, listing: Json, *, is_published: bool | None = None) -> None:
+def queue_listing(tx: Transaction, sku: str, listing: ListingRecord, *, is_published: bool | None = None) -> None:
     """Queue a listing, and publish or unpublish it unless *is_published* is None. Raises InvalidInputError."""
     key = _parse_listing_key(sku)
     value = own_records.encode_own_record(LISTING, key, listing)
@@ -168,7 +170,7 @@ def queue_removal(tx: Transaction, context: NodeContext, skus: Collection[str]) 
     tx.pending_edits.add([*((LISTING, key, None) for key in keys), *((STOCK, key, None) for key in stock_keys)])
 
 
-def get_listing_price(listing: Json) -> ListingPriceSchema | None:
+def get_listing_price(listing: ListingRecord) -> ListingPriceSchema | None:
     """Return the price in a listing record, or None if it has none."""
     price = format_listing_price(listing)
     return None if price is None else ListingPriceSchema(**price)
@@ -196,7 +198,7 @@ def _parse_listing_key(sku: str) -> bytes:
         ) from error
 
 
-def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> InventoryItem:
+def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: ListingRecord) -> InventoryItem:
     sku = key.decode()
     stock_key = records.make_stock_key(sku)
     stock_value = own_records.get_own_record(tx, context, STOCK, stock_key)

@@ -5,7 +5,8 @@ The catalog holds only the price that applies now. The regular price and the per
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from msgspec import Struct
 
@@ -95,6 +96,6 @@ def drop_ended(periods: Iterable[PricePeriod], now_ms: int) -> tuple[PricePeriod
     return tuple(period for period in periods if period.until_ms > now_ms)
 
 
-def get_basis(price: Json) -> tuple[object, ...]:
+def get_basis(price: Mapping[str, Any]) -> tuple[object, ...]:
     """Return the currency, tax basis and base quantity of a price. Only prices with the same basis are comparable."""
     return price["currency"], *(price.get(name, default) for name, default in PRICE_DEFAULTS.items())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Annotated, Literal
+from typing import Annotated, Literal, cast
 
 from msgspec import Meta, Struct
 
@@ -12,6 +12,7 @@ from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
+from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_REPORTED_BAD_ROWS = 100
 
@@ -42,6 +43,12 @@ class InventoryItemDetails(InventoryItem):
     """An inventory item with all fields of its listing record."""
 
     listing: Json
+    """Not a `ListingRecord`, which would lose the fields of later versions on its way to the command line."""
+
+    @property
+    def record(self) -> ListingRecord:
+        """The listing with its type."""
+        return cast(ListingRecord, self.listing)
 
 
 class InventoryPage(PublishResult):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import chain, islice
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from coopnode.catalog import visibility
 from coopnode.catalog.queries import CatalogReader, parse_sku
@@ -33,6 +33,7 @@ from coopnode.moderation.rpc_schemas import (
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.moderation import HidingRecord, ModerationTarget, compute_fingerprints
 from coopnode.protocol.catalog.records import HIDDEN, LISTING
 from coopnode.protocol.durations import DAY_MS
@@ -119,14 +120,14 @@ def _resolve_target(tx: Transaction, context: NodeContext, member: str, sku: str
     raise NotFoundError("This member has no product with the SKU '{sku}'.", sku=truncate_input(sku)).for_field("sku")
 
 
-def _load_listing(tx: Transaction, member_id: bytes, sku: str) -> dict[str, Any]:
+def _load_listing(tx: Transaction, member_id: bytes, sku: str) -> ListingRecord:
     """Return a stored listing whether or not this site shows it, or {} if it is missing or invalid."""
     if remote_catalogs.is_valid_sku(sku) and (remote := remote_catalogs.read_listing(tx, member_id, sku)) is not None:
         value = remote.listing.value
     else:
         value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, sku.encode())
     try:
-        return {} if value is None else records.decode_record(LISTING, sku.encode(), value)
+        return {} if value is None else records.decode_listing(sku.encode(), value)
     except ProtocolError:
         return {}
 

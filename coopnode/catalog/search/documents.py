@@ -21,7 +21,7 @@ from coopnode.catalog.search import ranking, title_terms, tokenizer
 from coopnode.catalog.search.measures import parse_measure
 from coopnode.common.units import BaseAmount, BaseUnit
 from coopnode.protocol.catalog.moderation import compute_fingerprints
-from coopnode.protocol.catalog.records import LISTING, decode_record
+from coopnode.protocol.catalog.records import decode_listing
 
 TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
 """Full-text fields. LABEL holds brand, category, tags and sizes.
@@ -103,7 +103,7 @@ def build_document(
 
     Raises ProtocolError if the listing is invalid.
     """
-    listing = msgspec.convert(decode_record(LISTING, key, value), SearchableListing)
+    listing = msgspec.convert(decode_listing(key, value), SearchableListing)
     language = listing.language[:2].lower()
     words, terms, length = title_terms.analyze_title(listing.title, language)
     listing_hash = hash_listing(member_id, key)

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from fractions import Fraction
-from typing import Any
 from urllib.parse import quote
 
 from coopnode.inventory.importers.models import ImportedListing
 from coopnode.inventory.importers.price_tiers import prices_include_tax
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.orders.totals import get_tax_rate, is_tax_included
 
@@ -28,7 +28,7 @@ class ExportSeller:
         return f"{self.url.rstrip('/')}/listing/{self.member}/{quote(sku, safe='')}"
 
 
-def compute_advertised_price(listing: Mapping[str, Any]) -> int:
+def compute_advertised_price(listing: ListingRecord) -> int:
     """Return the price of one unit of sale in minor units: with tax, except in the US and Canada.
 
     It is rounded as an order for one unit is, and excludes any deposit.
@@ -40,7 +40,7 @@ def compute_advertised_price(listing: Mapping[str, Any]) -> int:
     return round_half_up(tax.to_net(price_minor)) if is_gross else price_minor + tax.compute_tax(price_minor)
 
 
-def get_tax_bp(listing: Mapping[str, Any]) -> int | str | None:
+def get_tax_bp(listing: ListingRecord) -> int | str | None:
     """Return the rate that the listing is taxed at, or None if it is unknown or the listing is exempt."""
     return None if "tax_category" in listing else listing.get("tax_bp")
 

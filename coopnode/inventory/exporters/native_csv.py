@@ -10,7 +10,7 @@ import csv
 import html
 import io
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from typing import cast
 
 from coopnode.common.money import format_amount, format_milli, format_tax_rate
 from coopnode.common.text import escape_csv_formula
@@ -20,6 +20,7 @@ from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 from coopnode.inventory.importers.fields import format_unit_code
 from coopnode.inventory.importers.html_to_text import html_to_text, strip_title_markup
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
+from coopnode.protocol.catalog.listings import ListingRecord
 
 ROWS_PER_CHUNK = 500
 BOM = "\ufeff"
@@ -60,23 +61,23 @@ def _format_unambiguous(milli: int) -> str:
     return f"{text}0" if len(text.partition(".")[2]) == 3 else text
 
 
-def _format_description(listing: dict[str, Any]) -> str:
+def _format_description(listing: ListingRecord) -> str:
     text: str = listing.get("text", "")
     return text if html_to_text(text) == text else html.escape(text, quote=False)
 
 
-def _format_title(listing: dict[str, Any]) -> str:
+def _format_title(listing: ListingRecord) -> str:
     title: str = listing["title"]
     return title if strip_title_markup(title) == title else html.escape(title, quote=False)
 
 
-def _format_price(listing: dict[str, Any]) -> str:
+def _format_price(listing: ListingRecord) -> str:
     if "price_minor" not in listing:
         return ""
     return format_amount(listing["price_minor"], listing["currency"])
 
 
-def _format_price_tiers(listing: dict[str, Any]) -> str:
+def _format_price_tiers(listing: ListingRecord) -> str:
     tiers = listing.get("price_tiers", ())
     return ", ".join(f"{quantity}: {format_amount(minor, listing['currency'])}" for quantity, minor in tiers)
 
@@ -85,15 +86,15 @@ def _format_bool(value: bool | None) -> str:
     return "" if value is None else "yes" if value else "no"
 
 
-def _text_formatter(name: str) -> Callable[[dict[str, Any]], str]:
+def _text_formatter(name: str) -> Callable[[ListingRecord], str]:
     return lambda listing: str(listing.get(name, ""))
 
 
-def _list_formatter(name: str, separator: str, special_chars: str) -> Callable[[dict[str, Any]], str]:
-    return lambda listing: join_list(listing.get(name, ()), separator, special_chars)
+def _list_formatter(name: str, separator: str, special_chars: str) -> Callable[[ListingRecord], str]:
+    return lambda listing: join_list(cast("list[str]", listing.get(name, [])), separator, special_chars)
 
 
-_COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
+_COLUMN_FORMATTERS: dict[str, Callable[[ListingRecord], str]] = {
     "title": _format_title,
     "price": _format_price,
     "currency": _text_formatter("currency"),

@@ -78,7 +78,7 @@ class InventorySnapshot:
             stocks.setdefault(sku, []).append(level)
         for key, value in self._records[LISTING].items():
             try:
-                listing = records.decode_record(LISTING, key, value)
+                listing = records.decode_listing(key, value)
             except ProtocolError:
                 continue
             sku = key.decode()

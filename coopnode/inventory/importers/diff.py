@@ -12,11 +12,11 @@ import msgspec
 from coopnode.common import units
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
-from coopnode.common.schemas import Json
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.operations import get_listing_price
 from coopnode.inventory.price_schedules import get_basis
 from coopnode.inventory.rpc_schemas import ImportPreview, ListingChange, ListingChangeKind
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import unpack
 from coopnode.storage.trie.draft_diff import RecordDiff
 
@@ -185,7 +185,7 @@ class ImportDiff:
                 "{count:,} of your {total:,} products would be withdrawn.", count=withdrawn, total=product_count
             )
 
-    def _check_price(self, sku: bytes, before: Json, after: Json) -> None:
+    def _check_price(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
         if "price_minor" not in before:
             return
         findings = []
@@ -212,7 +212,7 @@ class ImportDiff:
                 )
                 self._first_findings[finding] = _describe_example(sku, old_text, new_text)
 
-    def _check_size(self, sku: bytes, before: Json, after: Json) -> None:
+    def _check_size(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
         old, new = _get_size(before), _get_size(after)
         if old and new and old != new and "price_minor" in after and self._count_finding(_Finding.OTHER_SIZE):
             self._first_findings[_Finding.OTHER_SIZE] = _describe_example(
@@ -249,13 +249,13 @@ class ImportDiff:
         return self._findings[finding] == 1
 
 
-def _get_size(listing: Json) -> units.BaseAmount | None:
+def _get_size(listing: ListingRecord) -> units.BaseAmount | None:
     """Return how much one unit of sale contains, or None if that is not stated as a measure."""
     unit = units.UNITS_BY_CODE.get(listing.get("unit", ""))
     return None if unit is None else unit.to_base_amount(listing.get("pack_milli", 1_000))
 
 
-def _format_size(listing: Json) -> str:
+def _format_size(listing: ListingRecord) -> str:
     return f"{format_milli(listing.get('pack_milli', 1_000))} {units.get_unit_symbol(listing['unit'])}".strip()
 
 

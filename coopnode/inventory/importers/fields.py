@@ -7,16 +7,17 @@ products indistinguishable; descriptions, tags and images beyond the listing lim
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
 from decimal import Decimal
-from typing import Any
+from typing import cast
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.money import parse_number, parse_tax_rate
 from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.html_to_text import strip_title_markup, truncate_utf8
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
@@ -139,7 +140,7 @@ def normalize_barcode(text: str) -> str:
     return text.strip().lstrip("'").replace(" ", "").replace("-", "")
 
 
-def apply_barcode(text: str, listing: dict[str, Any]) -> None:
+def apply_barcode(text: str, listing: ListingRecord) -> None:
     """Store a barcode in `listing`: as its GTIN if it is one, otherwise as an attribute."""
     if gtin := find_gtin(text):
         listing["gtin"] = gtin
@@ -251,9 +252,9 @@ def parse_tax_bp(text: str, *, allow_fraction: bool = False) -> int | str:
     return encode_decimal(parse_tax_rate(text))
 
 
-def drop_empty(values: dict[str, Any]) -> dict[str, Any]:
+def drop_empty(values: Mapping[str, object]) -> ListingRecord:
     """Remove None and empty strings, lists and dicts. Zero and False are kept."""
-    return {name: value for name, value in values.items() if value not in (None, "", [], {})}
+    return cast(ListingRecord, {name: value for name, value in values.items() if value not in (None, "", [], {})})
 
 
 def parse_weight_g(text: str) -> int | None:

@@ -14,6 +14,7 @@ from typing import Any, Protocol, TypeAlias, TypeVar
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.listings import ListingRecord
 
 PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_included", "base_quantity"})
 """The listing fields that make up a price."""
@@ -73,7 +74,7 @@ class ImportedListing:
     """
 
     sku: str
-    listing: dict[str, Any]
+    listing: ListingRecord
     """The fields of the listing record that the row states.
 
     `price_minor` is the regular price and needs `currency`. Set `tax_included` and `base_quantity` whenever the file or

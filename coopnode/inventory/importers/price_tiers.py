@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
 from math import ceil, lcm
-from typing import Any
+from typing import cast
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import currency_exponent
 from coopnode.inventory.importers.models import DatedPrice, ImportedListing, RowResult
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import round_half_up
 
 _MAX_TIERS = 16
@@ -25,7 +26,7 @@ _BP_SCALE = 10_000
 class PricePeriod:
     """The result of `build_pricing` and when it applies. A period without bounds holds the regular price."""
 
-    pricing: Mapping[str, Any]
+    pricing: ListingRecord
     valid_from: date | None = None
     valid_until: date | None = None
     is_sale: bool = False
@@ -38,7 +39,7 @@ def build_pricing(
     base_quantity: Decimal | Fraction = Decimal(1),
     tax_included: bool | None = None,
     tax_bp: int | str | None = None,
-) -> dict[str, Any]:
+) -> ListingRecord:
     """Return a listing's price fields, and `min_quantity` if the first tier starts above 1. Raises ParseError.
 
     `prices` are (minimum quantity, price of `base_quantity` units of sale) in major currency units. They are never
@@ -57,7 +58,7 @@ def build_pricing(
     if tax_included is False and tax_bp and (gross := _recover_gross_prices(amounts, tax_bp)):
         amounts, tax_included = gross, True
     scale = _find_scale(amounts, currency)
-    pricing: dict[str, Any] = {"price_minor": int(amounts[0] * scale), "currency": currency}
+    pricing: ListingRecord = {"price_minor": int(amounts[0] * scale), "currency": currency}
     if base.numerator * scale != 1:
         pricing["base_quantity"] = base.numerator * scale
     if bounds[1:]:
@@ -71,12 +72,12 @@ def build_pricing(
 
 def split_periods(
     periods: Iterable[PricePeriod], *, base_quantity: int | None = 1
-) -> tuple[dict[str, Any], tuple[DatedPrice, ...]]:
+) -> tuple[ListingRecord, tuple[DatedPrice, ...]]:
     """Return the listing fields of the regular price, and the dated prices.
 
     `base_quantity` applies to dated prices that state none; None means that of the product.
     """
-    regular: dict[str, Any] = {}
+    regular: ListingRecord = {}
     dated = []
     for period in periods:
         pricing = period.pricing
@@ -100,13 +101,13 @@ def split_periods(
     return regular, tuple(dated)
 
 
-def build_order_limits(pricing: Mapping[str, Any], minimum: Decimal, step: Decimal = Decimal(1)) -> dict[str, Any]:
+def build_order_limits(pricing: ListingRecord, minimum: Decimal, step: Decimal = Decimal(1)) -> ListingRecord:
     """Return `min_quantity` and `quantity_step` where they exceed 1. The minimum also covers the first price tier."""
     limits = {
         "min_quantity": max(ceil(minimum), pricing.get("min_quantity", 1)),
         "quantity_step": int(step) if step == int(step) else 1,
     }
-    return {name: value for name, value in limits.items() if value > 1}
+    return cast(ListingRecord, {name: value for name, value in limits.items() if value > 1})
 
 
 def watch_expired_prices(rows: Iterable[RowResult], today: date, doubts: list[Message]) -> Iterator[RowResult]:

@@ -29,6 +29,7 @@ from coopnode.inventory.importers.models import ImportedListing, ImportedStockLe
 from coopnode.inventory.importers.row_prices import RowPriceParser
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_LOCATION_BYTES
 
 NOT_PUBLISHED = Message("not published in the shop")
@@ -148,7 +149,7 @@ class ProductRowParser:
 
     def _parse_listing(self, row: TableRow, sku: str) -> ImportedListing:
         cells, parsers = row.cells, self._parsers
-        listing: dict[str, Any] = {}
+        listing: ListingRecord = {}
         if "title" in cells:
             listing["title"] = fields.parse_title(cells["title"])
             if cells.get("variant_name"):
@@ -158,7 +159,7 @@ class ProductRowParser:
                 key, parse = parsers[name]
                 value = self._parse_cell(name, parse, cell)
                 if value not in ("", []):  # zero and False are values
-                    listing[key] = value
+                    listing[key] = value  # type: ignore[literal-required]
         if self._has_families:
             self._add_numbered_fields(row, listing)
         self._add_size(row, listing)
@@ -198,7 +199,7 @@ class ProductRowParser:
         }
         return {name: (_LISTING_FIELDS.get(name, name), parse) for name, parse in parsers.items()}
 
-    def _add_numbered_fields(self, row: TableRow, listing: dict[str, Any]) -> None:
+    def _add_numbered_fields(self, row: TableRow, listing: ListingRecord) -> None:
         if urls := fields.filter_urls([*listing.get("image_urls", ()), *map(row.get, self._families["image_urls"])]):
             listing["image_urls"] = urls
         for name, cell in row.cells.items():
@@ -213,7 +214,7 @@ class ProductRowParser:
         if attributes := fields.build_attributes(pairs) if self._rules.is_export else dict(pairs):
             listing["attributes"] = attributes
 
-    def _add_size(self, row: TableRow, listing: dict[str, Any]) -> None:
+    def _add_size(self, row: TableRow, listing: ListingRecord) -> None:
         unit, pack = row.get("unit"), row.get("pack")
         if self._price_column.measure:  # the price is for this amount, whatever the size of a pack
             unit, pack = self._price_column.measure, ""

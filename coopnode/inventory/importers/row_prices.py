@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from decimal import ROUND_HALF_UP, Decimal
 from functools import lru_cache, partial
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from coopnode.common.errors import ParseError
 from coopnode.common.money import currency_exponent, parse_number, parse_price, to_decimal
@@ -18,6 +18,7 @@ from coopnode.inventory.importers.models import DatedPrice, ReadContext
 from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.sizes import is_us_seller
 from coopnode.inventory.importers.tables import TableRow
+from coopnode.protocol.catalog.listings import ListingRecord
 
 _SALE_FIELDS = ("sale_price", "discount_percent", "discount_amount")
 _PLAIN_DECIMAL = re.compile(r"\d+[.,]\d+")
@@ -49,7 +50,7 @@ class RowPriceParser:
         self._terms = [(name, field) for name, field in DETAIL_FIELDS.items() if name in stated]
         self._has_sales = any(name in names for name in _SALE_FIELDS)
 
-    def add_prices(self, row: TableRow, listing: dict[str, Any]) -> tuple[DatedPrice, ...] | None:
+    def add_prices(self, row: TableRow, listing: ListingRecord) -> tuple[DatedPrice, ...] | None:
         """Add the price and its terms to `listing` and return the dated prices. Raises ParseError."""
         currency = self._parse_currency(row)
         for name, field in self._terms:
@@ -57,7 +58,7 @@ class RowPriceParser:
                 row.get(name)
                 and (value := self._parse_cell(row, name, field.parse, currency, self._decimal)) is not None
             ):
-                listing[field.key] = value
+                listing[field.key] = value  # type: ignore[literal-required]
         if row.get("price"):
             if self._column.tax_included is not None:
                 listing.setdefault("tax_included", self._column.tax_included)
@@ -72,7 +73,7 @@ class RowPriceParser:
         return None
 
     def _add_price_and_sale(
-        self, row: TableRow, listing: dict[str, Any], currency: str
+        self, row: TableRow, listing: ListingRecord, currency: str
     ) -> tuple[DatedPrice, ...] | None:
         price = self._parse_cell(row, "price", self._parse_regular_amount, currency) if row.get("price") else None
         sale = self._parse_sale(row, price, currency)
@@ -81,13 +82,13 @@ class RowPriceParser:
             start, end = (self._parse_cell(row, name, self._parse_date) for name in ("sale_from", "sale_until"))
         if sale is not None and price is not None and not (start or end):
             price, sale = min(price, sale), None
-        tax = {"tax_included": listing.get("tax_included"), "tax_bp": listing.get("tax_bp")}
+        tax = listing.get("tax_included"), listing.get("tax_bp")
         if price is not None:
-            listing |= round_price(price, currency, **tax)
+            listing |= round_price(price, currency, *tax)
             self._add_tiers(row, listing, currency)
         if sale is None:
             return () if self._has_sales else None
-        pricing = round_price(sale, currency, **tax)
+        pricing = round_price(sale, currency, *tax)
         base_quantity = pricing.get("base_quantity", 1 if self._is_export else None)
         return (
             DatedPrice(
@@ -119,7 +120,7 @@ class RowPriceParser:
             return parse_number(text, decimal=self._decimal)
         return to_decimal(self._parse_minor(text, currency), currency)
 
-    def _add_tiers(self, row: TableRow, listing: dict[str, Any], currency: str) -> None:
+    def _add_tiers(self, row: TableRow, listing: ListingRecord, currency: str) -> None:
         if row.get("price_tiers"):
             listing["price_tiers"] = self._parse_cell(row, "price_tiers", self._parse_tiers, currency)
 
@@ -156,7 +157,7 @@ def _parse_discount(text: str) -> Decimal:
     return parse_number(text.replace("%", "") or "0", decimal=".,")
 
 
-def round_price(amount: Decimal, currency: str, tax_included: bool | None, tax_bp: int | str | None) -> dict[str, Any]:
+def round_price(amount: Decimal, currency: str, tax_included: bool | None, tax_bp: int | str | None) -> ListingRecord:
     """Return the price fields for an amount that a shop stores with more decimals than it displays.
 
     It is kept exact if it is the net of a gross price, or if rounding would change it noticeably, as with 0.0129.
@@ -168,5 +169,5 @@ def round_price(amount: Decimal, currency: str, tax_included: bool | None, tax_b
         exact = build_pricing([(Decimal(1), amount)], currency, tax_included=tax_included, tax_bp=tax_bp)
         if "base_quantity" not in exact or abs(rounded - minor) > minor * _MAX_ROUNDING_SHARE:
             return exact
-    pricing = {"price_minor": int(rounded), "currency": currency}
+    pricing: ListingRecord = {"price_minor": int(rounded), "currency": currency}
     return pricing if tax_included is None else pricing | {"tax_included": tax_included}

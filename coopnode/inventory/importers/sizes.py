@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from fractions import Fraction
-from typing import Any
 
 from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers.fields import parse_unit_code
 from coopnode.inventory.importers.models import ReadContext
+from coopnode.protocol.catalog.listings import ListingRecord
 
 _SIZE = re.compile(
     r"(?:(?:per|pro|je|par|le|la) |/ ?)?(?:(?P<count>\d{1,6}) ?[x×*] ?)?"
@@ -30,7 +30,7 @@ def is_us_seller(context: ReadContext) -> bool:
     return context.country in _US_MEASURE_COUNTRIES if context.country else context.currency == "USD"
 
 
-def parse_size(text: str, context: ReadContext, decimal: str | None = ".,") -> dict[str, Any]:
+def parse_size(text: str, context: ReadContext, decimal: str | None = ".,") -> ListingRecord:
     """Return a listing's `unit`, and `pack_milli` if the text has an amount. Raises ParseError.
 
     Gallons, quarts, pints and fluid ounces are US or imperial measures depending on the seller, unless the text says

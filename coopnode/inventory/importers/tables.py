@@ -10,7 +10,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
@@ -23,6 +22,7 @@ from coopnode.inventory.importers.models import (
     SkippedRow,
     WithdrawnRow,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.validation import is_control
 
 MAX_HEADER_ROW = 30
@@ -58,7 +58,7 @@ class TableRow:
     def to_listing(
         self,
         sku: str,
-        listing: dict[str, Any],
+        listing: ListingRecord,
         stock: tuple[ImportedStockLevel, ...],
         dated_prices: tuple[DatedPrice, ...] | None = None,
         complete_fields: frozenset[str] = frozenset(),

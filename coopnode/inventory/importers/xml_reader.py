@@ -26,6 +26,7 @@ from coopnode.inventory.importers.models import (
     WithdrawnRow,
 )
 from coopnode.inventory.importers.tables import UnreadableFileError
+from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_DEPTH = 100
 MAX_ELEMENTS = 50_000
@@ -50,7 +51,7 @@ class XmlRecord:
     def to_listing(
         self,
         sku: str,
-        listing: dict[str, Any],
+        listing: ListingRecord,
         stock: tuple[ImportedStockLevel, ...],
         dated_prices: tuple[DatedPrice, ...] | None = None,
         complete_fields: frozenset[str] = frozenset(),

@@ -281,7 +281,7 @@ def _has_stock(key: bytes, value: bytes | None) -> bool:
 
 
 def _decode_price(key: bytes, value: bytes | None) -> tuple[int, str] | None:
-    listing = {} if value is None else records.decode_record(LISTING, key, value)
+    listing = {} if value is None else records.decode_listing(key, value)
     return (listing["price_minor"], listing["currency"]) if "price_minor" in listing else None
 
 

@@ -13,7 +13,7 @@ import re
 from collections.abc import Generator
 from decimal import Decimal, InvalidOperation
 from http import HTTPStatus
-from typing import Any
+from typing import Any, cast
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
@@ -36,6 +36,7 @@ from coopnode.modules.feeds.connector_protocol import (
     ProductBatch,
 )
 from coopnode.modules.feeds.models import FeedConfig
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, MAX_TEXT_BYTES
 from coopnode.protocol.orders.totals import BP_SCALE
 
@@ -260,7 +261,7 @@ class OdooConnector:
             _get_text(record, "default_code") or f"odoo-{product_id}", listing, _parse_stock(record), product_id
         )
 
-    def _parse_fields(self, record: Json, title: str, default_currency: str) -> Json:
+    def _parse_fields(self, record: Json, title: str, default_currency: str) -> ListingRecord:
         currency = self._currency or _get_related_name(record, "currency_id") or default_currency
         values: Json = {
             "title": title,
@@ -272,7 +273,7 @@ class OdooConnector:
                 f"{_format_decimal(record.get('weight') or 0)} {record.get('weight_uom_name') or 'kg'}"
             ),
         }
-        listing = {name: value for name, value in values.items() if value}
+        listing = cast(ListingRecord, {name: value for name, value in values.items() if value})
         if not self._taxes.keys() >= set(record.get("taxes_id") or ()):
             raise ParseError("has a tax that the API key may not read")
         tax = _parse_tax([self._taxes[tax_id] for tax_id in record.get("taxes_id") or ()])
@@ -295,11 +296,11 @@ class OdooConnector:
         return listing
 
 
-def _parse_tax(taxes: list[Json]) -> Json:
+def _parse_tax(taxes: list[Json]) -> ListingRecord:
     """Return a product's tax fields. Odoo prices usually exclude tax."""
     if not taxes:
         return {}
-    tax_fields: Json = {} if all(tax["price_include"] for tax in taxes) else {"tax_included": False}
+    tax_fields: ListingRecord = {} if all(tax["price_include"] for tax in taxes) else {"tax_included": False}
     rate = sum(Decimal(str(tax["amount"])) for tax in taxes) * 100
     is_percentage = all(tax["amount_type"] == "percent" for tax in taxes)
     return tax_fields | ({"tax_bp": int(rate)} if is_percentage and rate == int(rate) and 0 <= rate <= BP_SCALE else {})

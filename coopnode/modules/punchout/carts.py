@@ -27,6 +27,7 @@ from coopnode.modules.punchout.models import (
     PunchOutError,
     PunchOutItem,
 )
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import decode_decimal, round_to_places
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import OrderTotal, PricedLine
@@ -144,7 +145,7 @@ def is_price_covered(current: Decimal, ordered: Decimal, currency: str) -> bool:
     return current - ordered <= min(half_unit, ordered / 100)
 
 
-def get_unspsc(listing: Mapping[str, Any]) -> str:
+def get_unspsc(listing: ListingDetails) -> str:
     """Return the code in a listing's attribute `UNSPSC`, or "". BMEcat imports append the version to the name."""
     codes = (value for name, value in listing.get("attributes", {}).items() if name.upper().startswith("UNSPSC"))
     return next((code for code in codes if re.fullmatch("[0-9]{8}", code)), "")

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import combinations, groupby, pairwise
-from typing import Any
 
 from rapidfuzz import fuzz
 
@@ -27,6 +26,7 @@ from coopnode.modules.shopping.product_text import (
     WordRole,
     analyze_text,
 )
+from coopnode.protocol.catalog.listings import ListingDetails
 
 _MIN_TYPO_SIMILARITY = 80
 """In percent."""
@@ -80,7 +80,7 @@ class ListingComparison:
     """Whether the title's head noun is known to be the requested kind of product."""
 
 
-def compare_listing(text: str, listing: Mapping[str, Any]) -> ListingComparison:
+def compare_listing(text: str, listing: ListingDetails) -> ListingComparison:
     """Compare the words of a shopping list line with a decoded listing."""
     return _WordAlignment(text, listing).summarize()
 
@@ -88,7 +88,7 @@ def compare_listing(text: str, listing: Mapping[str, Any]) -> ListingComparison:
 class _WordAlignment:
     """Finds, for each word of a line, the words of a listing's title that mean the same."""
 
-    def __init__(self, text: str, listing: Mapping[str, Any]) -> None:
+    def __init__(self, text: str, listing: ListingDetails) -> None:
         self._text, self._listing = text, listing
         language = listing.get("language", "")[:2].lower()
         self._language = language

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from coopnode.common.schemas import Json
+from coopnode.catalog.listing_views import ListingView
 from coopnode.modules.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 
@@ -59,7 +59,7 @@ class MatchReason(StrEnum):
 class SellerOffer:
     """One seller's offer for a matched product."""
 
-    listing: Json
+    listing: ListingView
     """The decoded catalog listing, as returned by `CatalogReader`."""
     pack: PackOption
     quantity: int

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search import tokenizer
 from coopnode.modules.shopping.listing_comparison import ListingComparison, compare_listing
 
@@ -116,13 +116,13 @@ class MatchScore:
         return min(round(100 / (1 + math.exp(-logit))), _MAX_ESTIMATED_CONFIDENCE)
 
 
-def score_listing(readings: Sequence[str], listing: Mapping[str, Any]) -> MatchScore:
+def score_listing(readings: Sequence[str], listing: ListingView) -> MatchScore:
     """Score one listing against the reading of a line that fits it best. There must be at least one reading."""
     scores = (MatchScore(compare_listing(text, listing), index) for index, text in enumerate(readings))
     return replace(min(scores, key=lambda score: score.tier), by_code=_has_code(listing, readings[0]))
 
 
-def rank_listings(readings: Sequence[str], listings: Sequence[Mapping[str, Any]]) -> list[tuple[int, MatchScore]]:
+def rank_listings(readings: Sequence[str], listings: Sequence[ListingView]) -> list[tuple[int, MatchScore]]:
     """Return (index, score) for each listing, best first. Ties keep the order of *listings*.
 
     Within a tier, the most common category is preferred: most "peaches" are fruit, and a few are candy.
@@ -145,11 +145,12 @@ def _get_sort_key(score: MatchScore) -> tuple[tuple[int, ...], bool, float]:
     return score.tier, bool(score.comparison.synonyms), -score.category_support
 
 
-def _has_code(listing: Mapping[str, Any], text: str) -> bool:
+def _has_code(listing: ListingView, text: str) -> bool:
     if not any(map(str.isdigit, text)):  # A coffee machine with the SKU "coffee" is no match for that word.
         return False
     code = tokenizer.normalize_code(text)
     is_gtin = len(code) >= 8 and code.zfill(14) == listing.get("gtin", "").zfill(14)
     return is_gtin or (
-        bool(code) and code in (tokenizer.normalize_code(listing.get(name, "")) for name in ("sku", "mpn"))
+        bool(code)
+        and code in (tokenizer.normalize_code(own) for own in (listing.get("sku", ""), listing.get("mpn", "")))
     )

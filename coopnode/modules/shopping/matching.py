@@ -10,11 +10,11 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.seller_share import share_first_page
-from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
@@ -51,7 +51,7 @@ class ScoredCandidate:
     """A search result with its match score."""
 
     product: ProductHit
-    listing: Json
+    listing: ListingView
     score: MatchScore
 
 
@@ -102,7 +102,7 @@ class ShoppingListMatcher:
         self, tx: Transaction, catalog: CatalogReader, readings: Sequence[str], filters: SearchQuery
     ) -> list[ScoredCandidate]:
         """Search for the readings of a line until one is matched in full, and return the results, best first."""
-        hits: dict[int, tuple[ProductHit, Json]] = {}
+        hits: dict[int, tuple[ProductHit, ListingView]] = {}
         candidates: list[ScoredCandidate] = []
         for text in _list_queries(readings):
             for product in self._search(tx, text, filters):
@@ -136,7 +136,7 @@ class ShoppingListMatcher:
         readings: Sequence[str],
         candidate: ScoredCandidate,
         filters: SearchQuery,
-    ) -> tuple[ProductHit, Json]:
+    ) -> tuple[ProductHit, ListingView]:
         hits = [(candidate.product, candidate.listing)]
         for offer in self._find_offers(tx, candidate.product.product_id, filters):
             if listing := catalog.get_listing(offer.member_id, offer.sku):
@@ -200,7 +200,7 @@ def _shorten(products: Sequence[MatchedProduct]) -> list[MatchedProduct]:
     return share_first_page(ranked, MAX_PRODUCTS, lambda product: product.best_offer.listing["member"])[:MAX_PRODUCTS]
 
 
-def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, Json]]) -> list[ScoredCandidate]:
+def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, ListingView]]) -> list[ScoredCandidate]:
     ranking = rank_listings(readings, [listing for _, listing in hits])
     return [ScoredCandidate(*hits[index], score) for index, score in ranking]
 
@@ -299,7 +299,7 @@ def _build_offers(
     return tuple(sorted(offers, key=_offer_sort_key))
 
 
-def _build_offer(listing: Json, required: RequiredAmount, distance_m: int | None) -> SellerOffer | None:
+def _build_offer(listing: ListingView, required: RequiredAmount, distance_m: int | None) -> SellerOffer | None:
     pack = pack_counts.build_pack_option(listing, required)
     if pack is None:
         return None

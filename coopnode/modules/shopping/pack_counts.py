@@ -7,12 +7,11 @@ using integer arithmetic. Another measure, such as volume instead of weight, is 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
 
 from coopnode.catalog import unit_prices
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common import units
@@ -132,7 +131,7 @@ def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
     return RequiredAmount(max(micro // _MICRO_PER_MILLI, 1), measure)
 
 
-def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> PackOption | None:
+def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOption | None:
     """Return a listing's pack size and prices in the unit that a shopping list line asks for.
 
     Return None if the units are incompatible, such as volume and weight.
@@ -164,13 +163,13 @@ def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> P
     return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
 
 
-def has_pack_size(listing: Mapping[str, Any], size: LineQuantity) -> bool:
+def has_pack_size(listing: ListingView, size: LineQuantity) -> bool:
     """Return whether a listing's pack has exactly the given size."""
     expected = _to_amount(size)
     return expected is not None and expected == _get_contents(listing)
 
 
-def _get_contents(listing: Mapping[str, Any]) -> BaseAmount | None:
+def _get_contents(listing: ListingView) -> BaseAmount | None:
     """Return what one pack holds, preferring a measure in the title to a count of pieces."""
     contents = unit_prices.get_listing_amount(listing)
     if contents is None or contents[0] is BaseUnit.PIECE:
@@ -183,7 +182,7 @@ def _to_amount(quantity: LineQuantity) -> BaseAmount | None:
     return None if unit is None else unit.to_base_amount(quantity.milli)
 
 
-def _get_price_tiers(listing: Mapping[str, Any]) -> tuple[PackPriceTier, ...]:
+def _get_price_tiers(listing: ListingView) -> tuple[PackPriceTier, ...]:
     if listing["price"] is None:
         return ()
     return (
@@ -207,7 +206,7 @@ def _build_bulk_pack(
 
 
 def _build_counted_pack(
-    listing: Mapping[str, Any], required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
+    listing: ListingView, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
 ) -> PackOption:
     """Return a listing's pack size for goods counted in rolls, sheets, bottles or pairs. The default size is one."""
     if not required.unit:
@@ -236,7 +235,7 @@ def _build_counted_pack(
     return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
 
 
-def _is_sold_by_weight(listing: Mapping[str, Any]) -> bool:
+def _is_sold_by_weight(listing: ListingView) -> bool:
     contents = _get_contents(listing)
     return contents is not None and contents[0] is BaseUnit.KILOGRAM
 
@@ -251,7 +250,7 @@ def _get_package_suffix_unit(name: str) -> str:
     return ""
 
 
-def _count_pieces(listing: Mapping[str, Any], contents: BaseAmount | None, required: RequiredAmount) -> int:
+def _count_pieces(listing: ListingView, contents: BaseAmount | None, required: RequiredAmount) -> int:
     """Return the number of pieces in a pack. A loaf or a bag of flour is one piece."""
     if contents is not None and contents[0] is BaseUnit.PIECE and contents[1] != _MICRO_PER_PIECE:
         return max(contents[1] // _MICRO_PER_PIECE, 1)

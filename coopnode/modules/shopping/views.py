@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.schemas import PriceSchema, RfqSchema
 from coopnode.catalog.seller_share import share_first_page
 from coopnode.modules.rfqs.records import PublishedRfq
@@ -154,6 +155,6 @@ def _serialize_item(item: TripItem) -> TripPurchaseSchema:
         title=item.offer.listing["title"],
         quantity=item.quantity,
         quantity_text=labels.format_item_quantity(item),
-        cost=PriceSchema.from_minor(item.price_minor, item.offer.listing["price"]["currency"]),
+        cost=PriceSchema.from_minor(item.price_minor, require_price(item.offer.listing)["currency"]),
         replaces=None if item.replaced_product is None else item.replaced_product.best_offer.listing["title"],
     )

@@ -14,7 +14,6 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -32,6 +31,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetSection,
 )
 from coopnode.modules.storefronts.views import StorefrontSection
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SECTION
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -166,7 +166,7 @@ def _require_section(tx: Transaction, context: NodeContext, storefront_key: str,
     return existing
 
 
-def _require_listing(tx: Transaction, context: NodeContext, seller: bytes, sku: str) -> Json:
+def _require_listing(tx: Transaction, context: NodeContext, seller: bytes, sku: str) -> ListingRecord:
     listing = SellerTerms(tx, context, seller).get_listing(sku)
     if listing is None:
         raise NotFoundError(

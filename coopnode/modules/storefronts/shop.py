@@ -15,6 +15,7 @@ from aiohttp import hdrs, web
 
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.categories.tree import parse_category_id
+from coopnode.catalog.listing_views import ListingView, require_price
 from coopnode.catalog.models import ProductGrouping, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
@@ -47,8 +48,8 @@ LISTINGS_PER_PAGE = 24
 EMBED_TEMPLATE = "shop/storefront_embed.html"
 _THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")
 _SEARCHED_FIELDS = ("title", "brand", "member_name")
-_Section = StorefrontSectionView[Json]
-_Item = StorefrontItemView[Json]
+_Section = StorefrontSectionView[ListingView]
+_Item = StorefrontItemView[ListingView]
 
 
 def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, show_coop_home: Handler) -> list[web.RouteDef]:
@@ -128,7 +129,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, show_coop_home
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             storefront = storefront_views.get_storefront(tx, node.context, member_id, name)
-            sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, dict)
+            sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, lambda listing: listing)
             query = SearchQuery(
                 text,
                 category=parse_category_id(category),
@@ -215,11 +216,11 @@ def _get_bundle_totals(section: _Section) -> dict[str, int]:
     totals: Counter[str] = Counter()
     if section.is_bundle and not section.hidden_items and all(_is_available(item.listing) for item in section.items):
         for item in section.items:
-            totals[item.listing["price"]["currency"]] += get_gross_price_minor(item.listing, item.quantity)
+            totals[require_price(item.listing)["currency"]] += get_gross_price_minor(item.listing, item.quantity)
     return totals
 
 
-def _is_available(listing: Json) -> bool:
+def _is_available(listing: ListingView) -> bool:
     return bool(listing["price"]) and (not listing["stock"] or listing["stock"][0]["available"])
 
 
@@ -239,7 +240,7 @@ def _search_curated(sections: Sequence[_Section], text: str, storefront_member: 
     for section in sections:
         for item in section.items:
             listing = item.listing
-            haystack = " ".join([item.note, *(listing.get(name, "") for name in _SEARCHED_FIELDS)]).casefold()
+            haystack = " ".join([item.note, *(str(listing.get(name, "")) for name in _SEARCHED_FIELDS)]).casefold()
             if listing["member"] != storefront_member and all(term in haystack for term in search_terms):
                 matches.setdefault((listing["member"], listing["sku"]), item)
     return list(matches.values())

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
-from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -93,7 +93,7 @@ def resolve_sections(
     context: NodeContext,
     catalog: CatalogReader,
     storefront: StorefrontSchema,
-    convert_listing: Callable[[Json], ListingT],
+    convert_listing: Callable[[ListingView], ListingT],
 ) -> list[StorefrontSectionView[ListingT]]:
     """Return a storefront's sections with the sellers' current listings, passed through *convert_listing*."""
     curator = bytes.fromhex(storefront.member)

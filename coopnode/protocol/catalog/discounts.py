@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
 
 DISCOUNT = "discount"
@@ -68,7 +69,7 @@ def calculate_price(
     rules: Iterable[DiscountRule],
     buyer: DiscountBuyer,
     sku: str,
-    listing: Mapping[str, Any],
+    listing: ListingRecord,
     quantity: Quantity,
     now_ms: int,
 ) -> DiscountedPrice:
@@ -137,7 +138,7 @@ def matches_buyer(rule: DiscountRule, buyer: DiscountBuyer) -> bool:
             return rule["audience"] == MUTUAL and "discount_bp" in rule and buyer.reciprocal_bp > 0
 
 
-def matches_listing(rule: DiscountRule, sku: str, listing: Mapping[str, Any]) -> bool:
+def matches_listing(rule: DiscountRule, sku: str, listing: ListingDetails) -> bool:
     """Return whether the listing matches each of the rule's `category`, `tag` and `skus` filters."""
     category = rule.get("category", [])
     return (

@@ -13,6 +13,7 @@ from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import discounts, records
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
 
@@ -124,7 +125,7 @@ def group_valid_records(
     return {subject: tuple(versions) for subject, versions in sorted(by_subject.items())}
 
 
-def can_use_brand(license_record: Mapping[str, Any] | None, sku: str, listing: Mapping[str, Any], now_ms: int) -> bool:
+def can_use_brand(license_record: Mapping[str, Any] | None, sku: str, listing: ListingDetails, now_ms: int) -> bool:
     """Return whether a listing may use a co-op brand under the seller's latest license, if any."""
     if license_record is None or license_record.get("withdrawn") or now_ms > license_record.get("until_ms", now_ms):
         return False

@@ -7,12 +7,13 @@ preserved and ignored for forward compatibility. See protocol/spec/catalog.md.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from functools import lru_cache
 from itertools import pairwise
-from typing import Any
+from typing import Any, cast
 
 from coopnode.protocol import validation
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import validate_quantity, validate_tax_rate
 from coopnode.protocol.encoding import check_types, decode, encode, try_unpack_shortest
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -152,6 +153,11 @@ def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
     return decoded
 
 
+def decode_listing(key: bytes, value: bytes) -> ListingRecord:
+    """Like `decode_record`, for a listing."""
+    return cast(ListingRecord, decode_record(LISTING, key, value))
+
+
 def _is_valid_fast(collection: str, value: Any) -> bool:
     """Return whether a record value has only allowed types and matches its schema, in a single fast pass."""
     validators = _get_field_validators(collection, tuple(value)) if type(value) is dict else None
@@ -211,7 +217,7 @@ def check_record_value(collection: str, value: Any) -> None:
         check(value)
 
 
-def encode_record(collection: str, key: bytes, value: dict[str, Any]) -> bytes:
+def encode_record(collection: str, key: bytes, value: Mapping[str, Any]) -> bytes:
     """Validate and encode a record. Raises ProtocolError as `decode_record` does."""
     check_collection(collection)
     check_record_key(collection, key)

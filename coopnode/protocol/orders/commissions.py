@@ -14,6 +14,7 @@ from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import discounts, records
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
@@ -42,7 +43,7 @@ class StorefrontOperator:
 
 
 def get_commission_bp(
-    rules: Iterable[LicenseRule], operator: StorefrontOperator, sku: str, listing: Mapping[str, Any], now_ms: int
+    rules: Iterable[LicenseRule], operator: StorefrontOperator, sku: str, listing: ListingDetails, now_ms: int
 ) -> int | None:
     """Return the storefront's commission in basis points, or None if it has no license for the listing.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 from fractions import Fraction
+from typing import cast
 
 from coopnode.catalog.unit_prices import get_quantity_step
 from coopnode.common.errors import InvalidInputError, truncate_input
@@ -13,6 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, round_half_up
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer, transitions
@@ -103,7 +105,7 @@ def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sk
     fields = (listing or {}) if line is None else line.quoted
     if not fields:
         raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(sku))
-    title, step = fields["title"], get_quantity_step(listing or fields)
+    title, step = fields["title"], get_quantity_step(listing or cast(ListingDetails, fields))
     if line is not None and quantity < line.fulfilled:
         raise InvalidInputError(
             "{number} of '{title}' have already shipped. Receive a return instead.", number=line.fulfilled, title=title

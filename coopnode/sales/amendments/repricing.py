@@ -10,13 +10,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
-from typing import Any
+from typing import cast
 
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
@@ -50,10 +51,10 @@ class _AmendmentTerms(SellerTerms):
             if not is_deposit(line.quoted)
         }
 
-    def get_listing(self, sku: str) -> dict[str, Any] | None:
+    def get_listing(self, sku: str) -> ListingRecord | None:
         listing = super().get_listing(sku)
         if listing is None or "price_minor" not in listing:
-            listing = self._ordered.get(sku)
+            listing = cast("ListingRecord | None", self._ordered.get(sku))
         return listing and listing | {"min_quantity": 0, "quantity_step": "0.001"}
 
     def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:

@@ -19,6 +19,7 @@ from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import DIGITAL
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import ShippingKind
@@ -48,7 +49,7 @@ class EstimateLine:
     """One cart item and its availability."""
 
     item: CartItem
-    listing: RecordBody | None
+    listing: ListingRecord | None
     """None if the listing is not known on this node."""
     quoted: RecordBody | None
     """The expected quote line; None if the item cannot be ordered."""
@@ -276,7 +277,7 @@ def _list_payment_options(
     return msgspec.convert(offered, tuple[PaymentOptionSchema, ...], from_attributes=True)
 
 
-def _get_currency(listing: RecordBody | None, currencies: Sequence[str]) -> str:
+def _get_currency(listing: ListingRecord | None, currencies: Sequence[str]) -> str:
     if listing is not None and "price_minor" in listing:
         return str(listing["currency"])
     return currencies[0] if currencies else ""

@@ -5,9 +5,9 @@ Quotes and cart estimates both use this, so they agree whenever both nodes have 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from functools import cached_property
-from typing import Any
+from typing import Any, cast
 
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.shipping_terms import ShippingTerms
@@ -20,6 +20,7 @@ from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer, DiscountRule
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError
@@ -49,16 +50,17 @@ class SellerTerms:
         if remote_catalogs.get_lookups() is not None:
             remote_catalogs.prefetch_listings(self._tx, ((self.member_id, sku) for sku in skus))
 
-    def get_listing(self, sku: str) -> dict[str, Any] | None:
+    def get_listing(self, sku: str) -> ListingRecord | None:
         """Return a listing record, or None if it does not exist or this site does not show it."""
         try:
             key = records.make_listing_key(sku)
         except ProtocolError:  # not a valid SKU
             return None
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
-            listing = self._read_record(LISTING, key)
+            record = self._read_record(LISTING, key)
         else:
-            listing = None if remote.listing.value is None else _parse_record(LISTING, key, remote.listing.value)
+            record = None if remote.listing.value is None else _parse_record(LISTING, key, remote.listing.value)
+        listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
 
     @cached_property
@@ -112,7 +114,7 @@ class SellerTerms:
         limited = sorted(rows.items())[:MAX_DISCOUNT_RULES]
         return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
 
-    def get_commission_bp(self, operator_id: bytes, sku: str, listing: Mapping[str, Any]) -> int | None:
+    def get_commission_bp(self, operator_id: bytes, sku: str, listing: ListingDetails) -> int | None:
         """Return a storefront's commission rate for a listing, or None if it has no license."""
         if operator_id == self.member_id:
             return 0

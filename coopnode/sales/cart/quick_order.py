@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import ProductCode
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import MAX_CODE_MATCHES, SearchService
@@ -20,7 +21,6 @@ from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.inventory.importers import archives, fields
 from coopnode.inventory.importers.cell_escaping import unescape_formula
@@ -74,7 +74,7 @@ class AmbiguousLine:
 
     line: QuickOrderLine
     quantity: Quantity
-    offers: list[Json]
+    offers: list[ListingView]
 
 
 @dataclass(slots=True)
@@ -240,7 +240,7 @@ class QuickOrderMatcher:
         ranked = sorted(valid, key=lambda key: (key[0] not in suppliers, key))
         return share_first_page(ranked, MAX_CHOICES, lambda key: key[0])
 
-    def _load_offers(self, rows: Iterable[_LineCandidates]) -> dict[ListingKey, Json | None]:
+    def _load_offers(self, rows: Iterable[_LineCandidates]) -> dict[ListingKey, ListingView | None]:
         keys = list(dict.fromkeys(key for row in rows for key in row.keys[:MAX_CHOICES]))[:MAX_TOTAL_CHOICES]
         self._catalog.prefetch_listings(keys)
         return {key: self._catalog.get_listing(*key) for key in keys}
@@ -254,7 +254,7 @@ class QuickOrderMatcher:
         return seller
 
 
-def _explain_no_match(row: _LineCandidates, offers: Mapping[ListingKey, Json | None]) -> Message:
+def _explain_no_match(row: _LineCandidates, offers: Mapping[ListingKey, ListingView | None]) -> Message:
     if any(key not in offers for key in row.keys):
         return Message("Several products have this code. Add the seller's name to the line.")
     try:

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from itertools import pairwise
 from math import ceil
 
+from coopnode.catalog.listing_views import ListingView, ProductCard, require_price, to_priced_record
 from coopnode.catalog.models import ProductCode
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.unit_prices import format_listing_price
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.protocol.catalog import discounts
@@ -34,7 +34,7 @@ def open_catalog(
 
 
 def include_contract_offers(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, search: SearchService, cards: Sequence[Json]
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, search: SearchService, cards: Sequence[ProductCard]
 ) -> None:
     """Lower the `lowest_price_minor` of product cards to the customer's price for other offers with the same GTIN.
 
@@ -52,10 +52,11 @@ def include_contract_offers(
     for card, keys in zip(compared, matches, strict=True):
         for offer in (catalog.get_listing(*key) for key in keys if key[0] in suppliers):
             if offer is not None and "list_price" in offer and _get_price_basis(offer) == _get_price_basis(card):
-                card["lowest_price_minor"] = min(card["lowest_price_minor"], offer["price"]["minor"])
+                assert card["lowest_price_minor"] is not None, "only priced cards are compared"
+                card["lowest_price_minor"] = min(card["lowest_price_minor"], require_price(offer)["minor"])
 
 
-def _get_price_basis(listing: Json) -> tuple[object, ...]:
+def _get_price_basis(listing: ListingView) -> tuple[object, ...]:
     currency = listing["price"] and listing["price"]["currency"]
     return currency, *map(listing.get, ("pack_milli", "base_quantity")), listing.get("tax_included", True)
 
@@ -70,7 +71,7 @@ class CustomerPrices:
         self._now_ms = context.env.now_ms()
         self._cache: dict[str, _SellerRules | None] = {}
 
-    def apply(self, listing: Json) -> Json:
+    def apply(self, listing: ListingView) -> ListingView:
         """Return the listing with the customer's price and tiers, or unchanged if no discount applies.
 
         If the base price is discounted, `list_price` is the public price and `discount_name` names the discount. A
@@ -86,7 +87,7 @@ class CustomerPrices:
             listing = listing | {"part_number": part_number}
         if not (rules := [*rules, *listing_rules]):
             return listing
-        record = {**listing, "price_minor": list_price["minor"], "currency": list_price["currency"]}
+        record = to_priced_record(listing)
         tier_starts = {
             1,
             *(quantity for quantity, _ in listing.get("price_tiers", ())),

@@ -18,6 +18,7 @@ from coopnode.catalog.unit_prices import get_quantity_step
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import QUANTITY_PLACES, decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -90,7 +91,7 @@ def validate_offer(offer: SellerOffer) -> None:
         raise InvalidInputError("Invalid input: {detail}.", detail=getattr(error, "detail", "'id'")) from error
 
 
-def _build_listing(terms: SellerTerms, item: OfferItem) -> dict[str, Any]:
+def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
     """Return the listing as if the offered price were its only one."""
     quantity, listing = Decimal(item.quantity), terms.get_listing(item.sku)
     if not (quantity.is_finite() and 0 < quantity <= MAX_QUANTITY and quantity == round(quantity, QUANTITY_PLACES)):
@@ -98,14 +99,18 @@ def _build_listing(terms: SellerTerms, item: OfferItem) -> dict[str, Any]:
     if listing is not None:
         if get_quantity_step(listing) % 1 == 0 and quantity % 1:
             raise InvalidInputError("'{title}' is sold in whole units.", title=listing["title"])
-        return listing | {"price_minor": item.unit_price_minor, "price_tiers": ()}
+        return listing | {"price_minor": item.unit_price_minor, "price_tiers": []}
     if not item.title.strip():
         raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
     try:
         records.check_sku(item.sku)
     except ProtocolError as error:
         raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
-    fields = {"title": item.title.strip(), "price_minor": item.unit_price_minor, "tax_included": item.tax_included}
+    fields: ListingRecord = {
+        "title": item.title.strip(),
+        "price_minor": item.unit_price_minor,
+        "tax_included": item.tax_included,
+    }
     return fields if item.tax_bp is None else fields | {"tax_bp": item.tax_bp}
 
 

@@ -19,6 +19,7 @@ from coopnode.catalog.unit_prices import get_listing_amount, get_quantity_step
 from coopnode.common.units import BaseUnit
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.catalog.records import SERVICE
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS, MAX_TITLE_BYTES
@@ -153,7 +154,7 @@ def apply_destination_rates(terms: SellerTerms, request: Mapping[str, Any], quot
 
 
 def _fit_quantity(
-    listing: Mapping[str, Any], requested: Quantity, available: Quantity | None
+    listing: ListingDetails, requested: Quantity, available: Quantity | None
 ) -> tuple[Quantity, list[str]]:
     """Return the quantity that can be sold, which may be 0, and the reasons why it is not the requested one."""
     step, min_quantity = get_quantity_step(listing), listing.get("min_quantity", 0)
@@ -175,7 +176,7 @@ def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> Qu
     return {name: referral[name] for name in ("member", "storefront")}
 
 
-def build_lines(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> list[QuoteFields]:
+def build_lines(sku: str, listing: ListingRecord, quantity: Quantity) -> list[QuoteFields]:
     """Return the quote line for a quantity of a listing at its tier price, followed by its deposit if it has one."""
     min_quantity, unit_price_minor = 1, listing["price_minor"]
     for tier_quantity, price_minor in listing.get("price_tiers", ()):
@@ -189,7 +190,7 @@ def build_lines(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> lis
     }
     if unit_price_minor < listing["price_minor"]:
         line |= {"list_price_minor": listing["price_minor"], "tier_quantity": min_quantity}
-    line |= {name: listing[name] for name in (*_COPIED_FIELDS, *_TAX_FIELDS) if name in listing}
+    line |= {name: listing[name] for name in (*_COPIED_FIELDS, *_TAX_FIELDS) if name in listing}  # type: ignore[literal-required]
     if not listing.get("deposit_minor"):
         return [line]
     deposit = {name: line[name] for name in ("sku", "quantity", *_TAX_FIELDS) if name in line}
@@ -197,7 +198,7 @@ def build_lines(sku: str, listing: Mapping[str, Any], quantity: Quantity) -> lis
     return [line, deposit | {"title": title, "unit_price_minor": listing["deposit_minor"], "deposit": True}]
 
 
-def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
+def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: ListingRecord) -> QuoteFields:
     """Return the quote line priced with the buyer's own price, if any, instead of a quantity discount."""
     if not price.rule_name:
         return line

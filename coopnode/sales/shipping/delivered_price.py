@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from math import ceil
 
+from coopnode.catalog.listing_views import ListingView, to_priced_record
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.catalog.unit_prices import get_quantity_step
-from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.sales.orders import quotes
@@ -24,7 +24,7 @@ class DeliveredPrice:
 
 
 def estimate_delivered_price(
-    listing: Json, methods: Iterable[ShippingTerms], seller_country: str, distance_m: int | None
+    listing: ListingView, methods: Iterable[ShippingTerms], seller_country: str, distance_m: int | None
 ) -> DeliveredPrice | None:
     """Price a listing, as `CatalogReader` returns it, with its cheapest shipping within the seller's country.
 
@@ -34,7 +34,7 @@ def estimate_delivered_price(
         return None
     step = get_quantity_step(listing)
     quantity = ceil(listing.get("min_quantity", 1) / step) * step
-    lines = quotes.build_lines(listing["sku"], listing | {"price_minor": price["minor"]}, quantity)
+    lines = quotes.build_lines(listing["sku"], to_priced_record(listing), quantity)
     goods_minor, weight_g = quotes.measure_goods(lines)
     prices = []
     for method in methods:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common.money import format_tax_rate
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import ExactNumber, decode_decimal, encode_decimal
 
 TAX_RATE_KIND = "tax_rate"
@@ -66,7 +67,7 @@ class TaxTable:
         """Return whether a destination is precise enough to determine the tax."""
         return all(destination.get(name) for name in self.list_required_fields(destination.get("country", "")))
 
-    def find_tax_fields(self, listing: Mapping[str, Any], destination: Mapping[str, Any]) -> dict[str, Any] | None:
+    def find_tax_fields(self, listing: ListingDetails, destination: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the tax fields of a quote line for a listing that is shipped to *destination*.
 
         Returns None if the listing's own tax applies. If the table covers the destination but not the listing, the

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Callable, Iterator
+from typing import cast
 
 from aiohttp import ETag, web
 from msgspec import structs
 
 import coopnode
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -79,7 +81,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             extra["proof"] = b64encode(await proofs.get_offer_proof(member_id, sku)).decode()
 
         def to_json_ld(value: Json) -> Json:
-            return json_ld.build_product([value], get_site_url(node))
+            return json_ld.build_product([cast(ListingView, value)], get_site_url(node))
 
         return await respond(
             request,

@@ -14,6 +14,7 @@ from aiohttp import web
 
 from coopnode.catalog import product_details, variants
 from coopnode.catalog.categories.tree import LANGUAGES, parse_category_id
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import (
     OfferComparison,
     OfferHit,
@@ -241,7 +242,7 @@ def _format_comparison(
     }
 
 
-def _format_related(listing: Json) -> Json:
+def _format_related(listing: ListingView) -> Json:
     return {"id": str(product_details.get_product_id(listing)), "listing": listing}
 
 

@@ -16,6 +16,7 @@ from urllib.parse import quote, urlsplit
 from markupsafe import Markup, escape
 
 from coopnode.catalog import opening_hours, unit_prices, variants
+from coopnode.catalog.listing_views import ListingView, PriceView, require_price
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, regions, units
@@ -118,7 +119,7 @@ def format_optimality_gap(trip: ShoppingTrip) -> str:
     )
 
 
-def format_price(price: PriceSchema | UnitPriceSchema | Json) -> str:
+def format_price(price: PriceSchema | UnitPriceSchema | PriceView) -> str:
     """Format an amount of money, or a unit price with its base quantity."""
     if isinstance(price, UnitPriceSchema | ListingPriceSchema):
         return format_base_price(price.minor, price.currency, price.base_quantity)
@@ -127,19 +128,19 @@ def format_price(price: PriceSchema | UnitPriceSchema | Json) -> str:
     return format_base_price(price["minor"], price["currency"], price.get("base_quantity", 1))
 
 
-def get_gross_price_minor(listing: Json, quantity: int = 1) -> int:
+def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
     """Return the price of *quantity* units of sale, adding tax if the listed price excludes it."""
-    return compute_total([(listing | {"unit_price_minor": listing["price"]["minor"]}, quantity)]).total_minor
+    return compute_total([(listing | {"unit_price_minor": require_price(listing)["minor"]}, quantity)]).total_minor
 
 
-def format_unit_price(listing: Json) -> str:
+def format_unit_price(listing: ListingView) -> str:
     """Format the price per kilogram, liter, meter or piece, or "" if it is unknown or equals the price."""
     content = unit_prices.get_listing_amount(listing)
     if content is None or not listing["price"] or content[1] == 1_000_000 or _is_single_pair(listing):
         return ""
     measure, minor = (
         content[0],
-        unit_prices.compute_unit_price(listing["price"]["minor"], content) // listing.get("base_quantity", 1),
+        unit_prices.compute_unit_price(require_price(listing)["minor"], content) // listing.get("base_quantity", 1),
     )
     if measure is BaseUnit.PIECE:
         if minor < 10_000:  # ten cents
@@ -149,13 +150,13 @@ def format_unit_price(listing: Json) -> str:
     return _("{price} per {unit}", price=_format_milli_price(minor, listing), unit=symbol)
 
 
-def _is_single_pair(listing: Json) -> bool:
+def _is_single_pair(listing: ListingView) -> bool:
     """Return whether the listing is a single pair, such as gloves, for which a price per piece is meaningless."""
     return bool(listing.get("unit") == "PR" and listing.get("pack_milli", 1_000) == 1_000)
 
 
-def _format_milli_price(minor: int, listing: Json) -> str:
-    return format_money((minor + 500) // 1_000, listing["price"]["currency"])
+def _format_milli_price(minor: int, listing: ListingView) -> str:
+    return format_money((minor + 500) // 1_000, require_price(listing)["currency"])
 
 
 def format_stock(stock: Json, unit: str = "") -> str:
@@ -334,14 +335,14 @@ def format_score_component(name: str) -> str:
     return labels.get(name, name)
 
 
-def get_listing_path(listing: Json) -> str:
+def get_listing_path(listing: ListingView) -> str:
     """Return the path of a listing's page."""
     if listing["sku"] in (".", ".."):  # these are dot segments in a URL path
         return f"/listing/{listing['member']}/?sku={listing['sku']}"
     return f"/listing/{listing['member']}/{quote(listing['sku'], safe='')}"
 
 
-def get_image_path(listing: Json, size: str = "small", index: int = 0) -> str:
+def get_image_path(listing: ListingView, size: str = "small", index: int = 0) -> str:
     """Return the versioned local URL of one of a listing's images, or "" if it has none."""
     if not image_processing.get_image_source(listing, index) or listing.get(
         "is_verified"

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from markupsafe import Markup, escape
 
+from coopnode.catalog.listing_views import ListingView, ProductCard
 from coopnode.catalog.variants import is_sold_out
 from coopnode.common import i18n
 from coopnode.common.i18n import _, format_integer, ngettext
@@ -30,7 +31,7 @@ _PLACEHOLDER = (
 
 
 def render_product_grid(
-    items: Iterable[Json], images: bool, rank: int = 2, *, single_seller: bool = False, eager_count: int = 0
+    items: Iterable[ProductCard], images: bool, rank: int = 2, *, single_seller: bool = False, eager_count: int = 0
 ) -> Markup:
     """Render product cards.
 
@@ -48,7 +49,9 @@ def render_product_grid(
     return Markup(f'<ul class="product-grid">{"".join(cards)}</ul>')  # noqa: S704
 
 
-def render_product_image(listing: Json | None, images: bool, size: str = "medium", *, is_lazy: bool = True) -> Markup:
+def render_product_image(
+    listing: ListingView | None, images: bool, size: str = "medium", *, is_lazy: bool = True
+) -> Markup:
     """Render a square image. The placeholder behind it shows if the image is missing or fails to load."""
     return Markup(_render_image(listing if images else None, size, is_lazy))  # noqa: S704
 
@@ -63,14 +66,14 @@ def render_filter_links(links: Iterable[FilterLink]) -> Markup:
     return Markup("".join(items))  # noqa: S704
 
 
-def _render_image(listing: Json | None, size: str, is_lazy: bool) -> str:
+def _render_image(listing: ListingView | None, size: str, is_lazy: bool) -> str:
     path = filters.get_image_path(listing, size) if listing else ""
     loading = ' loading="lazy"' if is_lazy else ""
     image = f'<img src="{_escape(path)}" alt=""{loading}>' if path else ""
     return f'<div class="media">{_PLACEHOLDER}{image}</div>'
 
 
-def _render_card(item: Json, image: str, rank: int, single_seller: bool) -> str:
+def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) -> str:
     offer_count = item["offer_count"]
     path = _escape(filters.get_listing_path(item) if offer_count == 1 else item["path"])
     language = f' lang="{_escape(item["language"])}"' if "language" in item else ""
@@ -105,7 +108,7 @@ def _render_badge(badge: Json) -> str:
     return f'<bdi class="status success" title="{_escape(attestations)}">{_escape(badge["label"])}</bdi>'
 
 
-def _render_price(item: Json) -> str:
+def _render_price(item: ProductCard) -> str:
     price, lowest_minor = item["price"], item["lowest_price_minor"]
     if not price:
         return f'<span class="price none">{_escape(_("Price on request"))}</span>'
@@ -125,7 +128,7 @@ def _render_price(item: Json) -> str:
     return text
 
 
-def _render_score(item: Json) -> str:
+def _render_score(item: ProductCard) -> str:
     components = item["score_components"]
     total = ngettext("{number} point:", "{number} points:", sum(component.score for component in components) // 100)
     rows = "".join(

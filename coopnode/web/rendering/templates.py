@@ -21,6 +21,7 @@ import coopnode
 from coopnode.accounts import audit, audit_descriptions, users
 from coopnode.accounts.buyers import sign_in
 from coopnode.accounts.permissions import Permission
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n, regions
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
@@ -201,7 +202,7 @@ def _create_jinja_environment() -> jinja2.Environment:
     return jinja_env
 
 
-def render_product_json_ld(listings: Sequence[Json], site_url: str) -> Markup:
+def render_product_json_ld(listings: Sequence[ListingView], site_url: str) -> Markup:
     """Render the JSON-LD for a product and its offers."""
     return _render_json_ld(json_ld.build_product(listings, site_url))
 

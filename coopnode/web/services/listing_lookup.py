@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
@@ -45,7 +46,7 @@ def prove_listing(
     return rows if profile is None else [*rows, profile]
 
 
-def require_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Json:
+def require_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> ListingView:
     """Return a listing. Raises NotFoundError, or NodeError if the nodes that store it do not answer."""
     listing = catalog.get_listing(member_id, sku)
     if listing is None:

@@ -7,6 +7,7 @@ from functools import cache
 
 from aiohttp import web
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError
@@ -91,7 +92,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
 
     def find_alternatives(
         tx: Transaction, catalog: CatalogReader, parts: Sequence[SellerCartSchema]
-    ) -> Mapping[tuple[str, str], list[Json]]:
+    ) -> Mapping[tuple[str, str], list[ListingView]]:
         """Return other sellers' offers for items that are fully or partly unavailable."""
         unavailable = [
             (part.member, line.sku) for part in parts for line in part.lines if line.quantity < line.requested_quantity
@@ -247,7 +248,7 @@ def parse_shipping_methods(form: Mapping[str, object]) -> dict[bytes, str]:
 def _load_images(catalog: CatalogReader, seller_carts: Sequence[SellerCartSchema]) -> Json:
     """Return what the cart page needs to show images: `logos` by seller and `listings` by (seller, SKU)."""
     logos: Json = {}
-    listings: dict[tuple[str, str], Json | None] = {}
+    listings: dict[tuple[str, str], ListingView | None] = {}
     for seller_cart in seller_carts:
         member, member_id = seller_cart.member, bytes.fromhex(seller_cart.member)
         logos[member] = catalog.get_member(member_id)["profile"].get("logo")

@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from coopnode.catalog import product_details, shipping_terms, variants
+from coopnode.catalog.listing_views import ListingView, ProductCard
 from coopnode.catalog.models import (
     OfferComparison,
     OfferHit,
@@ -163,7 +164,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=True)
 
     def _build_comparison(
-        tx: Transaction, catalog: CatalogReader, reference: Json, offers: list[Json], comparison: OfferComparison | None
+        tx: Transaction,
+        catalog: CatalogReader,
+        reference: ListingView,
+        offers: list[ListingView],
+        comparison: OfferComparison | None,
     ) -> Json:
         """Return the context for comparing the offers of a product, which *reference* describes."""
         offers = sorted(offers, key=_price_sort_key)
@@ -176,7 +181,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         }
 
     def _build_offer_context(
-        tx: Transaction, catalog: CatalogReader, offers: list[Json], comparison: OfferComparison | None
+        tx: Transaction, catalog: CatalogReader, offers: list[ListingView], comparison: OfferComparison | None
     ) -> Json:
         """Return the context for buying the first of a product's offers and comparing it with the others."""
         offer, member_id = offers[0], bytes.fromhex(offers[0]["member"])
@@ -197,7 +202,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         }
 
     def _get_seller_details(
-        tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
+        tx: Transaction, catalog: CatalogReader, offers: list[ListingView], distances: Mapping[str, int | None]
     ) -> Json:
         """Return what is shown about each seller where offers are compared."""
         if len(offers) < 2:
@@ -224,23 +229,23 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
 def find_alternative_offers(
     search_service: SearchService, tx: Transaction, catalog: CatalogReader, member: str, sku: str
-) -> list[Json]:
+) -> list[ListingView]:
     """Return other sellers' offers for the same product as this listing, cheapest first."""
     listing = catalog.get_listing(bytes.fromhex(member), sku) if is_member_id(member) else None
     return [] if listing is None else _load_alternatives(catalog, _compare_listing(search_service, tx, listing), member)
 
 
-def _compare_listing(search_service: SearchService, tx: Transaction, listing: Json) -> OfferComparison | None:
+def _compare_listing(search_service: SearchService, tx: Transaction, listing: ListingView) -> OfferComparison | None:
     product_id, seller = product_details.get_product_id(listing), bytes.fromhex(listing["member"])
     return search_service.compare_offers(tx, product_id, SearchQuery(), seller=seller)
 
 
-def _load_alternatives(catalog: CatalogReader, comparison: OfferComparison | None, member: str) -> list[Json]:
+def _load_alternatives(catalog: CatalogReader, comparison: OfferComparison | None, member: str) -> list[ListingView]:
     listings = _load_listings(catalog, () if comparison is None else comparison.offers)
     return sorted((listing for listing in listings if listing["member"] != member), key=_price_sort_key)
 
 
-def filter_in_stock(listings: Iterable[Json]) -> list[Json]:
+def filter_in_stock(listings: Iterable[ListingView]) -> list[ListingView]:
     """Return the listings that have a price and are not known to be out of stock."""
     return [
         listing
@@ -261,7 +266,7 @@ def get_seller_showcase(
     }
 
 
-def format_products(catalog: CatalogReader, results: SearchResults, near: str = "") -> list[Json]:
+def format_products(catalog: CatalogReader, results: SearchResults, near: str = "") -> list[ProductCard]:
     """Return the data for each product card in search results: one listing, the offer count and lowest price.
 
     `near`, the buyer's location, is added to each card's link.
@@ -269,15 +274,15 @@ def format_products(catalog: CatalogReader, results: SearchResults, near: str = 
     return _format_cards(catalog, results.products, near)
 
 
-def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: str = "") -> list[Json]:
+def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: str = "") -> list[ProductCard]:
     near_parameter = f"&{urlencode({'near': near})}" if near else ""
-    cards = []
+    cards: list[ProductCard] = []
     for product in products:
         listing = catalog.get_listing(product.offer.member_id, product.offer.sku)
         if listing is not None:  # otherwise it was deleted after indexing
             cards.append(
-                listing
-                | {
+                {
+                    **listing,
                     "title": variants.get_product_title(listing) if product.variant_count > 1 else listing["title"],
                     "badges": catalog.list_badges(product.offer.member_id),
                     "offer_count": product.offer_count,
@@ -295,7 +300,7 @@ def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: 
 
 def _find_pictured_listing(
     search_service: SearchService, tx: Transaction, catalog: CatalogReader, category: str
-) -> Json | None:
+) -> ProductCard | None:
     """Return a listing whose image can stand for a top-level category, or None."""
     results = search_service.search(tx, SearchQuery(category=(category,), facets=False, limit=HOME_FEATURED))
     return next(filter(get_image_path, format_products(catalog, results)), None)
@@ -318,11 +323,11 @@ def _build_seller_map(
     return maps.layout_map(markers)
 
 
-def _load_listings(catalog: CatalogReader, offers: Iterable[OfferHit]) -> list[Json]:
+def _load_listings(catalog: CatalogReader, offers: Iterable[OfferHit]) -> list[ListingView]:
     return [listing for offer in offers if (listing := catalog.get_listing(offer.member_id, offer.sku)) is not None]
 
 
-def _price_sort_key(listing: Json) -> tuple[bool, bool, str, int]:
+def _price_sort_key(listing: ListingView) -> tuple[bool, bool, str, int]:
     """Sort available listings first, then by price including tax."""
     price = listing["price"]
     return (

@@ -12,6 +12,7 @@ from urllib.parse import quote
 import msgspec
 from markupsafe import Markup
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.unit_prices import to_piece_price
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
@@ -21,7 +22,7 @@ _SCRIPT_ESCAPES = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\
 """JSON escapes for characters that could terminate the script element."""
 
 
-def build_product(listings: Sequence[Json], site_url: str) -> Json:
+def build_product(listings: Sequence[ListingView], site_url: str) -> Json:
     """Describe listings as a schema.org Product with one offer each. `site_url` has no trailing slash.
 
     A Product's properties apply to all of its offers, so it gets only those on which all listings agree. If they
@@ -43,7 +44,7 @@ def build_product(listings: Sequence[Json], site_url: str) -> Json:
     return _drop_empty(data)
 
 
-def _describe_listing(listing: Json) -> Json:
+def _describe_listing(listing: ListingView) -> Json:
     data: Json = {
         "@type": "Product",
         "name": listing["title"],
@@ -63,7 +64,7 @@ def _describe_listing(listing: Json) -> Json:
     return _drop_empty(data)
 
 
-def build_offer(listing: Json, site_url: str) -> Json:
+def build_offer(listing: ListingView, site_url: str) -> Json:
     """Describe a listing as a schema.org Offer with price, availability and seller."""
     price, stock = listing["price"], listing["stock"]
     availability = None
@@ -121,7 +122,7 @@ def build_organization(member: Json, site_url: str, *, coop: str = "") -> Json:
     return _drop_empty(data)
 
 
-def get_listing_url(listing: Json, site_url: str) -> str:
+def get_listing_url(listing: ListingView, site_url: str) -> str:
     """Return the URL of a listing's page. SKUs "." and ".." go in the query because clients normalize them in paths."""
     sku = listing["sku"]
     rest = f"?sku={sku}" if sku in (".", "..") else quote(sku, safe="")
@@ -137,7 +138,7 @@ def render_script_tag(value: Json) -> Markup:
     return Markup(html)  # noqa: S704 - characters that could close the element are escaped above
 
 
-def _aggregate_offers(listings: Sequence[Json], offers: list[Json]) -> Json:
+def _aggregate_offers(listings: Sequence[ListingView], offers: list[Json]) -> Json:
     """Return a single Offer, or an AggregateOffer with a price range if the currencies match."""
     if len(offers) == 1:
         return offers[0]

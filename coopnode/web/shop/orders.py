@@ -15,6 +15,7 @@ from aiohttp import web
 
 from coopnode.accounts import audit
 from coopnode.accounts.permissions import Permission
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -135,7 +136,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     def find_alternatives(
         tx: Transaction, catalog: CatalogReader, orders: list[CheckoutOrderView]
-    ) -> Mapping[tuple[str, str], list[Json]]:
+    ) -> Mapping[tuple[str, str], list[ListingView]]:
         """Return other sellers' offers for items that a seller cannot supply."""
         unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
         return {

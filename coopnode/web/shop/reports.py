@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
@@ -35,7 +36,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         node, lambda tx, since_ms: tx.listing_reports.count_since(since_ms), exceeded, node_limit=MAX_REPORTS_PER_HOUR
     )
 
-    async def find_listing(fields: Form) -> Json:
+    async def find_listing(fields: Form) -> ListingView:
         member_id, sku = parse_member_id(fields.get("member", "")), fields.get("sku", "")
         return await node.read(
             lambda tx: listing_lookup.require_listing(CatalogReader(tx, node.context, cache), member_id, sku)
@@ -96,7 +97,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     yield web.post(f"{PATH}/{{token}}/erase", erase_report)
 
 
-def _parse_draft(listing: Json, form: Form) -> reports.ReportDraft:
+def _parse_draft(listing: ListingView, form: Form) -> reports.ReportDraft:
     return reports.ReportDraft(
         member_id=bytes.fromhex(listing["member"]),
         sku=listing["sku"],

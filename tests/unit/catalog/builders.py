@@ -5,13 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from coopnode.catalog.models import SearchQuery, SearchResults
 from coopnode.catalog.search.documents import hash_listing
 from coopnode.catalog.search.index import SearchIndex
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_bitmap import StockBitmap
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import encode
 
 Listing = dict[str, Any]
@@ -30,7 +31,7 @@ class SearchHarness:
         self.stock = StockBitmap()
         self.listings: dict[tuple[bytes, str], Listing] = {}
         self.ranking_context = RankingContext(
-            is_in_stock=self.stock.is_in_stock, get_listing=lambda *key: self.listings.get(key)
+            is_in_stock=self.stock.is_in_stock, get_listing=lambda *key: cast(ListingRecord, self.listings.get(key))
         )
 
     def add_listings(self, seller: str, listings: dict[str, Listing | str], *, stock: int = 5) -> None:

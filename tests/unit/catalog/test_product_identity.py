@@ -12,6 +12,7 @@ from coopnode.catalog.models import ProductGrouping
 from coopnode.catalog.product_grouping import choose_reference, find_merge_targets
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.product_matching import build_profile, is_similar, match_products
+from coopnode.protocol.catalog.listings import ListingRecord
 
 
 def get_id(title: str, unit: str = "", pack_milli: int = 1_000, **fields: Any) -> int:
@@ -19,7 +20,7 @@ def get_id(title: str, unit: str = "", pack_milli: int = 1_000, **fields: Any) -
     return product_identity.compute_product_id(title, amount, unit=unit, **fields)
 
 
-def merge(*listings: dict[str, Any], grouping: ProductGrouping = ProductGrouping.SIMILAR) -> dict[int, int]:
+def merge(*listings: Any, grouping: ProductGrouping = ProductGrouping.SIMILAR) -> dict[int, int]:
     """Return the merge targets by position."""
     ids = [get_id(**listing) for listing in listings]
     targets = find_merge_targets(dict(zip(ids, listings, strict=True)), grouping)
@@ -90,7 +91,7 @@ def test_uncertain_match_is_similar_and_not_merged(first: str, second: str, expe
 
 
 def test_reference_offer_cannot_be_bought_with_text_or_copies() -> None:
-    honest, copy = {"title": "Claw hammer"}, {"title": "Do not buy", "text": "long " * 500}
+    honest, copy = ListingRecord(title="Claw hammer"), ListingRecord(title="Do not buy", text="long " * 500)
     seniority = {b"early": 1, b"late": 2, b"later": 3}.__getitem__
     assert choose_reference([(b"late", copy)] * 5 + [(b"early", honest)], seniority) == 5
     assert choose_reference([(b"early", copy), (b"late", honest), (b"later", honest)], seniority) == 1

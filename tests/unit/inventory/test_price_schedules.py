@@ -14,12 +14,13 @@ from coopnode.inventory.importers import runner
 from coopnode.inventory.importers.models import DatedPrice, ImportedListing
 from coopnode.inventory.rpc_schemas import RemoveListing, UpdateProducts
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.storage.tables.jobs import JobStatus
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.web.harness import MemberNode, running_node
 
-HONEY = {"title": "Honey", "price_minor": 600, "currency": "EUR", "tax_included": False}
+HONEY: ListingRecord = {"title": "Honey", "price_minor": 600, "currency": "EUR", "tax_included": False}
 SALE = DatedPrice(400, "EUR", date(2030, 7, 1), date(2030, 7, 7), is_sale=True)
 
 
@@ -98,7 +99,7 @@ def test_sale_can_be_canceled_by_a_file_or_an_undo(shop: ImportingShop) -> None:
 
 
 @pytest.mark.parametrize("terms", [{"currency": "CHF"}, {"base_quantity": 10}, {"tax_included": True}, {"unit": "KGM"}])
-def test_new_price_on_other_terms_ends_the_sale(shop: ImportingShop, terms: dict[str, Any]) -> None:
+def test_new_price_on_other_terms_ends_the_sale(shop: ImportingShop, terms: ListingRecord) -> None:
     assert get_price_at(shop, "2030-07-02T00:00") == 400
     shop.import_rows(ImportedListing("H", {"price_minor": 1_200, "currency": "EUR"} | terms))
     assert shop.get_listings()["H"]["price_minor"] == 1_200

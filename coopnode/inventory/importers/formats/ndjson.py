@@ -9,7 +9,7 @@ from base64 import b64decode
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
@@ -21,6 +21,7 @@ from coopnode.inventory.importers.models import (
     ImportFormat,
     ReadContext,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("sku", "listing")
 MAX_LINE_CHARS = 200_000
@@ -57,7 +58,7 @@ def _iter_rows(file: Any) -> Iterator[ImportedListing | BadRow]:
 def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
     try:
         data = parse_json(line)
-        listing: dict[str, Any] = dict(data["listing"])
+        listing = cast(ListingRecord, dict(data["listing"]))
         if "images" in listing:
             listing["images"] = [b64decode(encoded, validate=True) for encoded in listing["images"]]
         stock = tuple(_parse_stock(**level) for level in data.get("stock", ()))

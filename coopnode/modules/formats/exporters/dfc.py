@@ -18,6 +18,7 @@ from coopnode.common.units import BaseUnit
 from coopnode.inventory.exporters.models import ExportSeller, compute_advertised_price, get_tax_bp
 from coopnode.inventory.importers.models import ImportedListing
 from coopnode.modules.formats.exporters.dfc_product_types import find_product_type
+from coopnode.protocol.catalog.listings import ListingRecord
 
 CONTEXT = "https://w3id.org/dfc/ontology/context/context_1.16.0.json"
 UNITS = {
@@ -122,7 +123,7 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
         }
 
 
-def _build_quantity(listing: dict[str, Any]) -> dict[str, Any]:
+def _build_quantity(listing: ListingRecord) -> dict[str, Any]:
     """Return the contents of one unit of sale, converted if the vocabulary lacks its unit, or else one piece."""
     unit, value = UNITS.get(listing.get("unit", "C62")), _from_milli(listing.get("pack_milli", 1_000))
     if unit is None:

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from typing import Any
 
 from coopnode.common.units import normalize_word
+from coopnode.protocol.catalog.listings import ListingRecord
 
 _WORDS_BY_TYPE = {
     "fruit-juice": "juice saft safte jus",
@@ -54,7 +53,7 @@ _PATTERNS = [
 ]
 
 
-def find_product_type(listing: Mapping[str, Any]) -> str:
+def find_product_type(listing: ListingRecord) -> str:
     """Return the type that the narrowest category names, or the title if there is no category, or ""."""
     for name in map(normalize_word, reversed(listing.get("category") or [listing["title"]])):
         for product_type, pattern in _PATTERNS:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import Any
 
 from coopnode.common.money import format_milli, format_minor, format_tax_rate
 from coopnode.common.xml import escape_text
@@ -16,6 +15,7 @@ from coopnode.inventory.exporters.models import ExportSeller, compute_advertised
 from coopnode.inventory.importers.html_to_text import truncate_utf8
 from coopnode.inventory.importers.models import ImportedListing
 from coopnode.inventory.importers.price_tiers import prices_include_tax
+from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_TITLE_CHARS, MAX_DESCRIPTION_CHARS, MAX_ID_BYTES = 150, 5_000, 50
 """Google rejects products with longer values."""
@@ -63,7 +63,7 @@ def _format_element(name: str, value: str) -> str:
     return f"<g:{name}>{escape_text(value)}</g:{name}>"
 
 
-def _format_tax(listing: dict[str, Any]) -> str:
+def _format_tax(listing: ListingRecord) -> str:
     tax_bp = get_tax_bp(listing)
     if tax_bp is None or prices_include_tax(listing["currency"]):
         return ""

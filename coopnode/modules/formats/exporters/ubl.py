@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from decimal import Decimal
 from itertools import chain
-from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_milli, format_tax_rate
@@ -20,6 +19,7 @@ from coopnode.inventory.exporters.models import ExportSeller, get_tax_bp
 from coopnode.inventory.importers.models import ImportedListing
 from coopnode.inventory.importers.price_tiers import to_net_price
 from coopnode.modules.formats.exporters.google_merchant import is_in_stock
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate, is_tax_included
 
 PIECE_UNIT, PACK_UNIT = "C62", "XPK"
@@ -75,7 +75,7 @@ def _line_elements(number: int, product: ImportedListing, seller: ExportSeller) 
     )
 
 
-def _price_elements(listing: dict[str, Any], order_unit: str) -> str:
+def _price_elements(listing: ListingRecord, order_unit: str) -> str:
     """Return the elements for the base price and each price tier."""
     if "price_minor" not in listing:
         return ""
@@ -94,7 +94,7 @@ def _price_elements(listing: dict[str, Any], order_unit: str) -> str:
     )
 
 
-def _to_net(price_minor: int, listing: dict[str, Any]) -> Decimal:
+def _to_net(price_minor: int, listing: ListingRecord) -> Decimal:
     tax_bp = get_tax_bp(listing)
     if not tax_bp or not is_tax_included(listing):
         return Decimal(price_minor)
@@ -136,7 +136,7 @@ def _item_elements(product: ImportedListing, listing_url: str) -> str:
     )
 
 
-def _tax_elements(listing: dict[str, Any]) -> str:
+def _tax_elements(listing: ListingRecord) -> str:
     tax, tax_bp = get_tax_rate(listing), get_tax_bp(listing)
     if tax.category is TaxCategory.UNKNOWN:
         return ""

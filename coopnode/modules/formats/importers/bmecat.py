@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from datetime import date
 from decimal import Decimal
 from itertools import chain
-from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
@@ -37,6 +36,7 @@ from coopnode.inventory.importers.price_tiers import (
 )
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
+from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("BMECAT", "ARTICLE or PRODUCT", "SUPPLIER_AID or SUPPLIER_PID", "DESCRIPTION_SHORT")
 _TAX_INCLUDED = {"gros_list": True, "net_list": False, "net_customer": False, "net_customer_exp": False}
@@ -143,7 +143,7 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: ReadCont
     details = Element("none") if details is None else details
     group = catalog.group_index.get(sku)
     images, links = _parse_media_urls(element, catalog.image_root)
-    listing = {
+    listing: ListingRecord = {
         "title": fields.parse_title(html_to_text(find_text(details, "DESCRIPTION_SHORT"))),
         **pricing,
         **fields.drop_empty(
@@ -164,7 +164,7 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: ReadCont
     return record.to_listing(sku, listing, (), dated_prices, complete_fields)
 
 
-def _apply_classification(element: Element, tag_prefix: str, listing: dict[str, Any], catalog: _CatalogHeader) -> None:
+def _apply_classification(element: Element, tag_prefix: str, listing: ListingRecord, catalog: _CatalogHeader) -> None:
     """Add features and classification codes as attributes, and a category if the listing has none."""
     properties: list[tuple[str, str]] = []
     codes: list[tuple[str, str]] = []
@@ -207,7 +207,7 @@ def _parse_media_urls(element: Element, root: str) -> tuple[list[str], list[str]
 
 def _parse_pricing(
     element: Element, currency: str, context: ReadContext
-) -> tuple[dict[str, Any], tuple[DatedPrice, ...] | None]:
+) -> tuple[ListingRecord, tuple[DatedPrice, ...] | None]:
     """Return a listing's price, tax and unit fields and its dated prices. The unit of sale is the order unit."""
     order = element.find(f"{element.tag}_ORDER_DETAILS")
     blocks = element.findall(f"{element.tag}_PRICE_DETAILS")
@@ -259,7 +259,7 @@ def _select_prices(prices: list[Element], currency: str, context: ReadContext) -
     return [price for price in prices if best is not None and rank(price) == rank(best)]
 
 
-def _build_pricing(prices: list[Element], order: Element | None, currency: str) -> dict[str, Any]:
+def _build_pricing(prices: list[Element], order: Element | None, currency: str) -> ListingRecord:
     if not prices:
         return {}
     return build_pricing(

@@ -11,7 +11,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date
 from decimal import Decimal
-from typing import Any
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
@@ -30,6 +29,7 @@ from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_li
 from coopnode.inventory.importers.record_files import LineRecord, RecordSource, describe_damage
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.protocol.catalog.listings import ListingRecord
 
 # Field numbers of the specification, less one.
 _SKU, _CHANGE, _GTIN, _NAME, _SECOND_NAME, _ORIGIN, _QUALITY = 0, 1, 4, 6, 7, 12, 13
@@ -116,9 +116,9 @@ def _parse_article(record: LineRecord, price_list: _PriceList) -> RowResult:
     return ImportedListing(sku, listing, (), record.line, None, dated_prices, complete_fields)
 
 
-def _parse_description(record: LineRecord, context: ReadContext) -> dict[str, Any]:
+def _parse_description(record: LineRecord, context: ReadContext) -> ListingRecord:
     attributes = [("Origin", record[_ORIGIN]), ("Quality", record[_QUALITY])]
-    size: dict[str, Any] = {}
+    size: ListingRecord = {}
     try:
         size = parse_size(record[_SHOP_UNIT], context)
     except ParseError:
@@ -151,7 +151,7 @@ def _parse_period(record: LineRecord, price_list: _PriceList) -> PricePeriod:
     return PricePeriod(pricing, start or price_list.valid_from, end or price_list.valid_until)
 
 
-def _parse_terms(record: LineRecord, price_list: _PriceList) -> dict[str, Any]:
+def _parse_terms(record: LineRecord, price_list: _PriceList) -> ListingRecord:
     """Return the tax rate, the deposit and the quantities that can be ordered."""
     context, case_size = price_list.context, _parse_decimal(record[_CASE_SIZE]) or Decimal(1)
     tax_bp = _TAX_RATES_BP.get(context.country or "DE", {}).get(record[_TAX_CODE])

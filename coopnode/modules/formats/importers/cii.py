@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from decimal import Decimal
 from fractions import Fraction
-from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.i18n import Message
@@ -33,6 +32,7 @@ from coopnode.modules.formats.importers.line_items import (
     parse_unit,
     require_item,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("IncludedSupplyChainTradeLineItem", "SpecifiedTradeProduct", "Name", "SellerAssignedID")
 _ITEM_PATHS = ItemPaths(
@@ -65,7 +65,7 @@ def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
     return record.to_listing(sku, listing, (), None, PRICE_FIELDS if "price_minor" in listing else frozenset())
 
 
-def _parse_pricing(line: Element, currency: str) -> dict[str, Any]:
+def _parse_pricing(line: Element, currency: str) -> ListingRecord:
     price = next(line.iter("NetPriceProductTradePrice"), None)
     prices = [(Decimal(1), parse_factor(price, "ChargeAmount"))] if find_text(price, "ChargeAmount") else []
     quantities = (element for element in line.iter() if element.tag in ("BilledQuantity", "RequestedQuantity"))

@@ -11,7 +11,6 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import Any
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
@@ -29,6 +28,7 @@ from coopnode.inventory.importers.models import (
 from coopnode.inventory.importers.price_tiers import build_pricing, describe_unread_terms
 from coopnode.inventory.importers.record_files import LineRecord, RecordSource
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.protocol.catalog.listings import ListingRecord
 
 _ENCODING = "cp850"
 _LIST_PRICE, _NET_PRICE = "1", "2"
@@ -166,7 +166,7 @@ def _parse_article(record: LineRecord, catalog: _Catalog) -> RowResult:
     )
 
 
-def _parse_price(price: _Price, catalog: _Catalog) -> dict[str, Any]:
+def _parse_price(price: _Price, catalog: _Catalog) -> ListingRecord:
     """Return the price fields, or none for a price on request or a recommended price."""
     if price.kind not in ("", _LIST_PRICE, _NET_PRICE) or not price.hundredths.strip("0"):
         return {}

@@ -28,6 +28,7 @@ from coopnode.inventory.importers.models import (
     RowResult,
 )
 from coopnode.inventory.importers.price_tiers import build_pricing, prices_include_tax
+from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("@context", "@graph", "dfc-b:SuppliedProduct")
 _NAMESPACES = (
@@ -128,7 +129,7 @@ def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str
     sku = _as_text(item.get("sku")) or _as_text(product.get("sku")) or _get_id(product).rstrip("/").rpartition("/")[2]
     if not sku:
         raise ParseError("has no SKU")
-    listing = {
+    listing: ListingRecord = {
         "title": fields.parse_title(_as_text(product.get("name"))),
         **_parse_unit(product, graph),
         **_parse_pricing(offer, graph, currency),
@@ -156,7 +157,7 @@ def _parse_stock(item: GraphNode, offer: GraphNode) -> ImportedStockLevel:
     return ImportedStockLevel(quantity_milli=min(limits)) if limits else ImportedStockLevel(available=True)
 
 
-def _parse_unit(product: GraphNode, graph: _Graph) -> dict[str, Any]:
+def _parse_unit(product: GraphNode, graph: _Graph) -> ListingRecord:
     """Parse the unit and pack size. Older files put them directly on the product."""
     quantity = next(iter(graph.resolve_links(product, "hasQuantity")), product)
     unit, size = _local_name(quantity.get("hasUnit")), _as_text(quantity.get("value") or quantity.get("quantity"))
@@ -167,7 +168,7 @@ def _parse_unit(product: GraphNode, graph: _Graph) -> dict[str, Any]:
     return {"unit": named_unit.unit.code, "pack_milli": milli} if milli else {"unit": named_unit.unit.code}
 
 
-def _parse_pricing(offer: GraphNode, graph: _Graph, currency: str) -> dict[str, Any]:
+def _parse_pricing(offer: GraphNode, graph: _Graph, currency: str) -> ListingRecord:
     """Parse the price. Older files give it as a plain number."""
     price = next(iter(graph.resolve_links(offer, "hasPrice")), {}) or {
         "value": offer.get("price", offer.get("hasPrice"))

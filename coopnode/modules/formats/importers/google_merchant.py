@@ -9,7 +9,6 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
@@ -31,6 +30,7 @@ from coopnode.inventory.importers.price_tiers import PricePeriod, prices_include
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow, TableSource
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_text
+from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("id", "title", "price", "availability")
 FeedItemFields = dict[str, list[str]]
@@ -110,7 +110,7 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: 
     for name in item.keys() - _READ_FIELDS:
         context.report_unread(name[:60], is_harmless=_HARMLESS.fullmatch(name) is not None)
     pricing, dated_prices = _parse_prices(item, context.currency)
-    listing = {
+    listing: ListingRecord = {
         "title": fields.parse_title(html_to_text(first_value("title"))),
         **pricing,
         **fields.drop_empty(
@@ -135,7 +135,7 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: 
     return origin.to_listing(sku, listing, stock, dated_prices, PRICE_FIELDS if pricing else frozenset())
 
 
-def _parse_prices(item: FeedItemFields, currency: str) -> tuple[dict[str, Any], tuple[DatedPrice, ...]]:
+def _parse_prices(item: FeedItemFields, currency: str) -> tuple[ListingRecord, tuple[DatedPrice, ...]]:
     """Return the price and tax fields, and the sale if it has dates."""
     regular, sale = (_parse_price(item.get(name, [""])[0], currency) for name in ("price", "sale_price"))
     start, _, end = item.get("sale_price_effective_date", [""])[0].partition("/")
@@ -151,7 +151,7 @@ def _parse_prices(item: FeedItemFields, currency: str) -> tuple[dict[str, Any], 
     return pricing, dated_prices
 
 
-def _parse_price(price: str, currency: str) -> dict[str, Any]:
+def _parse_price(price: str, currency: str) -> ListingRecord:
     """Parse a price such as "15.00 USD"."""
     if not price:
         return {}

@@ -9,7 +9,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
-from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
@@ -18,6 +17,7 @@ from coopnode.common.units import UNITS_BY_CODE, BaseUnit
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.xml_reader import find_all_texts, find_text
+from coopnode.protocol.catalog.listings import ListingRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +43,7 @@ def require_item(line: Element, tag: str) -> Element:
 
 def parse_item(
     item: Element, paths: ItemPaths, extra_attributes: Iterable[tuple[str, str]] = ()
-) -> tuple[str, dict[str, Any]]:
+) -> tuple[str, ListingRecord]:
     """Parse a product's XML element into its SKU and listing fields, such as title and brand. Raises ParseError."""
     gtin = find_text(item, paths.gtin)
     sku = find_text(item, paths.sku) or gtin
@@ -65,12 +65,12 @@ def parse_item(
     return sku, listing
 
 
-def parse_unit(code: str) -> dict[str, str]:
+def parse_unit(code: str) -> ListingRecord:
     """Convert a unit of measure code to `{"unit": ...}` for a listing, or return {} if `code` is empty."""
     return {"unit": fields.parse_document_unit(code)} if code else {}
 
 
-def parse_tax(percent: str, category: str = "") -> dict[str, Any]:
+def parse_tax(percent: str, category: str = "") -> ListingRecord:
     """Return a listing's tax fields for a rate and a UNCL 5305 category.
 
     The zero rate of an export or a reverse charge belongs to one sale, not to the product, so it is left out.

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import date
 from decimal import Decimal
-from typing import Any
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
@@ -36,6 +35,7 @@ from coopnode.inventory.importers.price_tiers import (
 from coopnode.inventory.importers.record_files import RecordSource, describe_damage
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
 from coopnode.modules.formats.importers.line_items import parse_tax
+from coopnode.protocol.catalog.listings import ListingRecord
 
 _PRICE_QUALIFIERS = ("AAA", "AAB")
 _RETAIL_PRICE_TYPES = ("SRP", "RTP")
@@ -66,7 +66,7 @@ class _Terms:
     valid_from: date | None = None
     valid_until: date | None = None
     min_quantity: Decimal = Decimal(1)
-    tax: dict[str, Any] = field(default_factory=dict)
+    tax: ListingRecord = field(default_factory=ListingRecord)
 
     def apply(self, segment: _Segment) -> None:
         if segment.tag == "CUX" and segment.get(0, 1):
@@ -167,7 +167,7 @@ def _try_line(line: list[_Segment], terms: _Terms, context: ReadContext, *, is_d
     return ImportedListing(sku, listing, (), first.number, None, dated_prices if periods else None, complete_fields)
 
 
-def _parse_description(line: list[_Segment]) -> dict[str, Any]:
+def _parse_description(line: list[_Segment]) -> ListingRecord:
     """The first description that names no characteristic is the title, and further ones are the text."""
     texts, attributes, brand = [], [], ""
     for segment in line:
@@ -190,9 +190,7 @@ def _parse_description(line: list[_Segment]) -> dict[str, Any]:
     )
 
 
-def _parse_prices(
-    line: list[_Segment], terms: _Terms, context: ReadContext
-) -> tuple[dict[str, Any], list[PricePeriod]]:
+def _parse_prices(line: list[_Segment], terms: _Terms, context: ReadContext) -> tuple[ListingRecord, list[PricePeriod]]:
     """Return the tax and unit fields, and the prices by period. The segments after a PRI qualify that price."""
     prices: list[tuple[_Segment, _Terms]] = []
     for segment in line:

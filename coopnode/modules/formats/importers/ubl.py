@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
-from typing import Any
 from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError
@@ -38,6 +37,7 @@ from coopnode.modules.formats.importers.line_items import (
     parse_unit,
     require_item,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("CatalogueLine or OrderLine", "Item", "Name", "SellersItemIdentification")
 _LINE_TAGS = ("CatalogueLine", "LineItem", "InvoiceLine", "CreditNoteLine")
@@ -100,7 +100,7 @@ def _parse_listing(record: XmlRecord, catalog_action: str, validity: Element | N
 
 def _parse_pricing(
     line: Element, validity: Element | None, context: ReadContext
-) -> tuple[dict[str, Any], tuple[DatedPrice, ...]]:
+) -> tuple[ListingRecord, tuple[DatedPrice, ...]]:
     """Return the price, tax and unit fields and the dated prices. UBL prices exclude tax."""
     tax = parse_tax(
         find_text(line, "Item/ClassifiedTaxCategory/Percent"), find_text(line, "Item/ClassifiedTaxCategory/ID")
@@ -128,7 +128,7 @@ def _parse_pricing(
 
 def _build_pricing(
     line: Element, tiers: list[tuple[Decimal, Element]], tax_bp: int | str | None, context: ReadContext
-) -> dict[str, Any]:
+) -> ListingRecord:
     """Return the price fields for the tiers in the seller's currency, or else in the first one."""
     currencies = [_get_attribute(price, "PriceAmount", "currencyID").upper() or context.currency for _, price in tiers]
     currency = context.currency if context.currency in currencies else currencies[0]

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog import member_names, publication_status
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -93,7 +93,7 @@ def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
 
 
 def get_listing_brand(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: Json
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: ListingView
 ) -> ListingBrand | None:
     """Return the co-op brand named by a listing, or None."""
     brand_name = str(listing.get("brand", "")).strip().casefold()

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_milli
-from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -23,6 +22,7 @@ from coopnode.inventory.rpc_schemas import (
 from coopnode.modules.shopping.parser import parse
 from coopnode.modules.shopping.reorder.tables import ReorderRuleRow, ReorderRuleTable
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
@@ -73,7 +73,7 @@ def list_reorder_rules(tx: Transaction, context: NodeContext, request: ListReord
     return ReorderRuleList(rules, "\n".join(rule.line for rule in rules if rule.is_low))
 
 
-def _build_view(tx: Transaction, context: NodeContext, rule: ReorderRuleRow, listing: Json) -> ReorderRuleView:
+def _build_view(tx: Transaction, context: NodeContext, rule: ReorderRuleRow, listing: ListingRecord) -> ReorderRuleView:
     key = records.make_stock_key(rule.sku)
     value = own_records.get_own_record(tx, context, STOCK, key)
     stock = {} if value is None else records.decode_record(STOCK, key, value)
@@ -90,13 +90,13 @@ def _build_view(tx: Transaction, context: NodeContext, rule: ReorderRuleRow, lis
     )
 
 
-def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> Json | None:
+def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> ListingRecord | None:
     try:
         key = records.make_listing_key(sku)
     except ProtocolError:
         return None
     value = own_records.get_own_record(tx, context, LISTING, key)
-    return None if value is None else records.decode_record(LISTING, key, value)
+    return None if value is None else records.decode_listing(key, value)
 
 
 OPERATIONS = (

@@ -13,6 +13,7 @@ from dataclasses import replace
 from aiohttp import web
 
 from coopnode.accounts.permissions import Permission
+from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -167,5 +168,5 @@ def _sum_cheapest_offers(matches: Sequence[LineMatch]) -> Counter[str]:
     sums: Counter[str] = Counter()
     for product in filter(None, (match.cheapest_product for match in matches)):
         if product.best_offer.cost_minor is not None:
-            sums[product.best_offer.listing["price"]["currency"]] += product.best_offer.cost_minor
+            sums[require_price(product.best_offer.listing)["currency"]] += product.best_offer.cost_minor
     return sums

@@ -5,13 +5,14 @@ A seller's node answers from its own lists and trade accounts, and any other nod
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from fractions import Fraction
 from typing import Any
 
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.protocol.catalog.discounts import BASIS_POINTS, NAMED, DiscountRule
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import PRICE_PLACES, ExactNumber, decode_decimal, round_to_places
 from coopnode.protocol.orders.price_lines import PriceLine
@@ -60,7 +61,7 @@ class CustomerContract:
         """Return the current percentage discounts that are not limited to one SKU."""
         return [self._build_rule(row, line, {}) for row, line in self._general_lines if self._is_current_discount(line)]
 
-    def look_up(self, sku: str, listing: Mapping[str, Any]) -> tuple[list[DiscountRule], str]:
+    def look_up(self, sku: str, listing: ListingDetails) -> tuple[list[DiscountRule], str]:
         """Return a listing's current rules other than `list_general_rules`, and the customer's part number or ""."""
         lines = self._find_lines(sku)
         rules = [self._build_rule(row, line, listing) for row, line in lines if self._is_current_discount(line)]
@@ -84,7 +85,7 @@ class CustomerContract:
     def _is_current_discount(self, line: PriceLine) -> bool:
         return line.discount_bp > 0 and self._is_current(line)
 
-    def _build_rule(self, row: PriceListRow, line: PriceLine, listing: Mapping[str, Any]) -> DiscountRule:
+    def _build_rule(self, row: PriceListRow, line: PriceLine, listing: ListingDetails) -> DiscountRule:
         rule: dict[str, Any] = {"name": row.name, "audience": NAMED, "members": [self._customer_id]}
         if line.unit_price_minor is None:
             rule |= {"discount_bp": line.discount_bp, "applies_to_tiers": line.applies_to_tiers}
@@ -100,7 +101,7 @@ class CustomerContract:
         return rule
 
 
-def convert_price(price_minor: int | str, tax_included: bool | None, listing: Mapping[str, Any]) -> ExactNumber:
+def convert_price(price_minor: int | str, tax_included: bool | None, listing: ListingDetails) -> ExactNumber:
     """Return a net or gross contract price on the tax basis of its listing, at the listing's tax rate."""
     price = decode_decimal(price_minor)
     if tax_included in (None, listing.get("tax_included", True)):

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from hashlib import sha256
-from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError, truncate_input
@@ -37,6 +36,7 @@ from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.fields import validate_currency
@@ -138,7 +138,7 @@ def check_list(tx: Transaction, context: NodeContext, request: CheckPriceList) -
     # Listings are stored in the order of their keys' hashes, so this reads each chunk once.
     for sku in sorted(lines_by_sku.keys() - {""}, key=lambda text: sha256(text.encode()).digest()):
         value = own_records.get_own_record(tx, context, LISTING, sku.encode())
-        listing = None if value is None else records.decode_record(LISTING, sku.encode(), value)
+        listing = None if value is None else records.decode_listing(sku.encode(), value)
         if reason := _find_problem(row, lines_by_sku[sku], listing):
             skus_by_reason[reason].append(sku)
     return PriceListCheck(
@@ -149,7 +149,7 @@ def check_list(tx: Transaction, context: NodeContext, request: CheckPriceList) -
     )
 
 
-def _find_problem(row: PriceListRow, lines: Iterable[PriceLine], listing: Mapping[str, Any] | None) -> str:
+def _find_problem(row: PriceListRow, lines: Iterable[PriceLine], listing: ListingRecord | None) -> str:
     if listing is None:
         return "unknown_sku"
     if "price_minor" not in listing:

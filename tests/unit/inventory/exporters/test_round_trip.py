@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import pytest
 from hypothesis import given
@@ -17,6 +17,7 @@ from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
 from coopnode.modules.formats.exporters.google_merchant import is_in_stock
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.orders.totals import compute_total
 from tests.support.members import HYPOTHESIS_SETTINGS
 
@@ -88,7 +89,7 @@ def product_lists(draw: st.DrawFn) -> list[ImportedListing]:
             listing |= {"currency": price[0], "price_minor": price[1]}
             if price[2]:
                 listing["price_tiers"] = [list(step) for step in sorted(price[2].items())]
-        products.append(ImportedListing(sku, listing, draw(STOCKS)))
+        products.append(ImportedListing(sku, cast(ListingRecord, listing), draw(STOCKS)))
     for item in products:
         item.encode_records(0)  # Only valid listings are ever exported.
     return products
@@ -137,7 +138,7 @@ def priced_listings(draw: st.DrawFn) -> dict[str, Any]:
     return listing | ({"tax_included": False} if listing["currency"] == "USD" else {})
 
 
-def compute_payment(listing: dict[str, Any], quantity: int) -> tuple[int, str]:
+def compute_payment(listing: ListingRecord, quantity: int) -> tuple[int, str]:
     prices = [listing["price_minor"], *(price for bound, price in listing.get("price_tiers", ()) if bound <= quantity)]
     return compute_total([(listing | {"unit_price_minor": prices[-1]}, quantity)], None).total_minor, listing[
         "currency"
@@ -148,7 +149,7 @@ def compute_payment(listing: dict[str, Any], quantity: int) -> tuple[int, str]:
 @given(listing=priced_listings(), is_available=st.booleans())
 @HYPOTHESIS_SETTINGS
 def test_round_trip_keeps_what_the_buyer_pays(
-    format_name: str, tmp_path: Path, listing: dict[str, Any], is_available: bool
+    format_name: str, tmp_path: Path, listing: ListingRecord, is_available: bool
 ) -> None:
     product = ImportedListing("A", listing, (ImportedStockLevel(available=is_available),))
     (imported,) = read_listings(export_to_file(format_name, [product], tmp_path), currency="CHF")
@@ -161,7 +162,7 @@ def test_round_trip_keeps_what_the_buyer_pays(
 
 def test_quotation_marks_survive_tsv_round_trip(tmp_path: Path) -> None:
     titles = ['"Big', "Mug", '"A" and "B"', '""', '19" rack']
-    price = {"price_minor": 100, "currency": "EUR"}
+    price: ListingRecord = {"price_minor": 100, "currency": "EUR"}
     products = [ImportedListing(f"A{number}", {"title": title, **price}) for number, title in enumerate(titles)]
     imported = list(read_listings(export_to_file("google-tsv", products, tmp_path)))
     assert [item.listing["title"] for item in imported if isinstance(item, ImportedListing)] == titles

@@ -34,7 +34,7 @@ def summarize_bad_rows(outcomes: Iterable[object]) -> list[object]:
 
 def listings_by_sku(outcomes: list[RowResult]) -> dict[str, dict[str, Any]]:
     """Return the imported listings, keyed by SKU."""
-    return {outcome.sku: outcome.listing for outcome in outcomes if isinstance(outcome, ImportedListing)}
+    return {outcome.sku: dict(outcome.listing) for outcome in outcomes if isinstance(outcome, ImportedListing)}
 
 
 def summarize_offers(outcomes: Iterable[RowResult]) -> dict[str, str]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -11,6 +9,7 @@ from hypothesis import strategies as st
 from coopnode.common.errors import ParseError
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import check_sku
 from coopnode.protocol.limits import MAX_SKU_BYTES
 
@@ -62,7 +61,7 @@ def test_invalid_gtin_is_rejected(text: str, message: str) -> None:
 
 
 def test_non_gtin_barcode_becomes_attribute() -> None:
-    listing: dict[str, Any] = {}
+    listing: ListingRecord = {}
     fields.apply_barcode("X-123", listing)
     assert listing == {"attributes": {"Barcode": "X-123"}}
     fields.apply_barcode("2010000000014", listing)

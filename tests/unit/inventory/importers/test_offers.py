@@ -16,6 +16,7 @@ from coopnode.inventory.importers.reader import (
     open_import_file,
     read_listings,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.inventory.importers.sample_files import (
@@ -236,7 +237,7 @@ def test_two_sizes_are_rejected(tmp_path: Path) -> None:
         ("4562", {"attributes": {"Barcode": "4562"}}),
     ],
 )
-def test_barcode_is_repaired_or_kept(tmp_path: Path, barcode: str, expected: dict[str, object]) -> None:
+def test_barcode_is_repaired_or_kept(tmp_path: Path, barcode: str, expected: ListingRecord) -> None:
     path = write_file(tmp_path, "a.csv", f"sku,name,barcode\nA,a,{barcode}\n")
     assert list(read_listings(path)) == [ImportedListing("A", {"title": "a"} | expected)]
 

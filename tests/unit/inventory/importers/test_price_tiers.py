@@ -9,9 +9,10 @@ import pytest
 
 from coopnode.common.errors import ParseError
 from coopnode.inventory.importers.price_tiers import build_pricing
+from coopnode.protocol.catalog.listings import ListingRecord
 
 
-def build_tiers(*prices: tuple[int, str], currency: str = "EUR", base: str = "1", **tax: Any) -> dict[str, Any]:
+def build_tiers(*prices: tuple[int, str], currency: str = "EUR", base: str = "1", **tax: Any) -> ListingRecord:
     tiers = [(Decimal(bound), Decimal(amount)) for bound, amount in prices]
     return build_pricing(tiers, currency, base_quantity=Decimal(base), **tax)
 

@@ -22,6 +22,7 @@ from coopnode.inventory.rpc_schemas import (
     StockChange,
     UpdateProducts,
 )
+from coopnode.protocol.catalog.listings import ListingRecord
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 
@@ -86,7 +87,7 @@ def test_partial_file_changes_only_its_fields_and_undo_restores_them(shop: Impor
 
 
 def test_row_without_title_updates_but_never_creates(shop: ImportingShop) -> None:
-    expected, price = shop.get_listings(), {"price_minor": 260, "currency": "EUR"}
+    expected, price = shop.get_listings(), ListingRecord(price_minor=260, currency="EUR")
     expected["A1"] |= price
     preview = shop.import_rows(ImportedListing("A1", price), ImportedListing("B7", price))
     assert (preview.changed, preview.new, preview.unknown_examples) == (1, 0, ["B7"])

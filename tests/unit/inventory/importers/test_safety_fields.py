@@ -11,6 +11,7 @@ from coopnode.common.errors import ParseError
 from coopnode.inventory.exporters import native_csv
 from coopnode.inventory.importers.allergens import parse_allergens
 from coopnode.inventory.importers.models import ImportedListing
+from coopnode.protocol.catalog.listings import ListingRecord
 from tests.unit.inventory.importers.formats.test_native_csv import import_csv
 
 
@@ -19,12 +20,17 @@ def test_german_columns_and_allergen_names(tmp_path: Path) -> None:
         "Artikelnummer;Bezeichnung;Hersteller;Herstelleradresse;Zutaten;Allergene;Spuren\n"
         "1;Brot;Anna;Anna AG, Bern;ROGGEN, Salz;Milch, Gluten (Roggen);keine\n"
     )
-    listing = {"title": "Brot", "brand": "Anna", "manufacturer": "Anna AG, Bern", "ingredients": "ROGGEN, Salz"}
+    listing: ListingRecord = {
+        "title": "Brot",
+        "brand": "Anna",
+        "manufacturer": "Anna AG, Bern",
+        "ingredients": "ROGGEN, Salz",
+    }
     assert import_csv(tmp_path, content) == [ImportedListing("1", listing | {"allergens": ["gluten", "milk"]})]
 
 
 def test_export_is_imported_unchanged(tmp_path: Path) -> None:
-    listing = {
+    listing: ListingRecord = {
         "title": "Toy",
         "manufacturer": "Toys Ltd\nShenzhen",
         "responsible_person": "Import AG\nWien",

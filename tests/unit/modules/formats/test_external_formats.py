@@ -14,6 +14,7 @@ from lxml import etree
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.exporters.registry import FORMATS, ExportSeller, select_export_format
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel
+from coopnode.protocol.catalog.listings import ListingRecord
 
 SCHEMAS = Path(__file__).parents[4].parent / "shared" / "data" / "ubl21-xsd.tar.gz"
 SHOP = ExportSeller("Mill & Söhne", "ab" * 20, "http://mill.example/", 1_800_000_000_000)
@@ -82,7 +83,7 @@ def test_ubl_catalog_is_valid_against_schema(schema: etree.XMLSchema) -> None:
         ({"currency": "USD"}, "<g:tax><g:country>US</g:country><g:rate>19</g:rate></g:tax>"),
     ],
 )
-def test_google_price_includes_tax_where_required(fields: dict[str, object], expected: str) -> None:
+def test_google_price_includes_tax_where_required(fields: ListingRecord, expected: str) -> None:
     broom = ImportedListing("N1", {"title": "Broom", "price_minor": 1_000, "tax_bp": 1_900} | fields)
     assert expected in export_text("google", [broom])
 
@@ -96,7 +97,7 @@ def test_google_price_includes_tax_where_required(fields: dict[str, object], exp
     ],
 )
 def test_dfc_product_has_type_link_and_quantity(
-    fields: dict[str, object], product_type: str | None, quantity: tuple[str, float]
+    fields: ListingRecord, product_type: str | None, quantity: tuple[str, float]
 ) -> None:
     product = json.loads(export_text("dfc", [ImportedListing("A", {"title": "a"} | fields)]))["@graph"][1]
     assert (product.get("dfc-b:hasType"), product["dfc-b:URL"]) == (product_type, SHOP.listing_url("A"))

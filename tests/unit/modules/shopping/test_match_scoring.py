@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.modules.shopping.match_scoring import MatchScore, rank_listings, score_listing
 
 
 def score_title(text: str, title: str, /, **fields: Any) -> MatchScore:
-    return score_listing([text], {"title": title, **fields})
+    return score_listing([text], cast(ListingView, {"title": title, **fields}))
 
 
 @pytest.mark.parametrize(
@@ -122,7 +123,7 @@ def test_category_can_name_the_kind_of_product() -> None:
 
 
 def test_plain_product_and_common_category_rank_first() -> None:
-    listings = [
+    listings: list[ListingView] = [
         {"title": "Tamarillo nectar", "category": ["Drinks"]},
         {"title": "Sugared tamarillos", "category": ["Candy"]},
         {"title": "Andean tamarillos", "category": ["Fruit"]},

@@ -12,7 +12,7 @@ from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 
 
-def make_listing(title: str, **fields: Any) -> dict[str, Any]:
+def make_listing(title: str, **fields: Any) -> Any:
     """Build a catalog listing priced at 2.00 EUR per pack."""
     return {"title": title, "price": {"minor": 200, "currency": "EUR"}, **fields}
 
@@ -70,7 +70,7 @@ KILO, PIECES = RequiredAmount(1_000, BaseUnit.KILOGRAM), RequiredAmount(60, Base
         (RequiredAmount(2), make_listing("Bread roll", min_quantity=5), 1, 5),
     ],
 )
-def test_pack_count_covers_demand(demand: RequiredAmount, product: dict[str, Any], pack_size: int, needed: int) -> None:
+def test_pack_count_covers_demand(demand: RequiredAmount, product: Any, pack_size: int, needed: int) -> None:
     pack = pack_counts.build_pack_option(product, demand)
     assert pack is not None
     assert (pack.size, pack.get_quantity_needed(demand)) == (pack_size, needed)

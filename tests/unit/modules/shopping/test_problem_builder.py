@@ -10,6 +10,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
+from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.modules.shopping import labels as shopping_labels
@@ -146,7 +147,7 @@ def test_single_seller_cannot_dictate_currency(matches: list[LineMatch], get_sel
     flour = matches[0]
     product = flour.acceptable_products[0]
     offer = product.offers[0]
-    gold = replace(offer, listing=offer.listing | {"price": {**offer.listing["price"], "currency": "XAU"}})
+    gold = replace(offer, listing=offer.listing | {"price": {**require_price(offer.listing), "currency": "XAU"}})
     flooded = replace(flour, products=(*flour.products, *[replace(product, offers=(gold,))] * 50))
     assert build_problem([flooded, *matches[1:]], get_seller).currency == "EUR"
 

@@ -74,7 +74,7 @@ class StorefrontEnvironment:
                 assert not storefront_views.load_sections(tx, shop.context, self.net["bert"].member_id, STOREFRONT_KEY)
                 return {}
             sections = storefront_views.resolve_sections(
-                tx, shop.context, CatalogReader(tx, shop.context), storefront, dict
+                tx, shop.context, CatalogReader(tx, shop.context), storefront, lambda listing: listing
             )
             return {section.name: [item.listing["sku"] for item in section.items] for section in sections}
 

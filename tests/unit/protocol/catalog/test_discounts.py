@@ -10,10 +10,11 @@ from hypothesis import strategies as st
 
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountedPrice
+from coopnode.protocol.catalog.listings import ListingRecord
 from tests.unit.protocol.builders import FAST_SETTINGS
 
 ANNA = b"a" * 20
-LISTING: dict[str, Any] = {
+LISTING: ListingRecord = {
     "price_minor": 1_000,
     "currency": "EUR",
     "price_tiers": [[10, 900]],

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import StorefrontOperator
@@ -15,7 +16,7 @@ from coopnode.protocol.orders.models import OrderLine, OrderState
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 
 BERT = StorefrontOperator(b"b" * 20, "CH")
-LISTING: dict[str, Any] = {"category": ["Food", "Bread"], "tags": ["organic"]}
+LISTING: ListingRecord = {"category": ["Food", "Bread"], "tags": ["organic"]}
 ORDER_ID = b"o" * 16
 COMMISSION_NOTICE = {
     "order": ORDER_ID,

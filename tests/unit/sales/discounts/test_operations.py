@@ -34,10 +34,15 @@ def set_discount(environment: OrderEnvironment, seller: str = "anna", **fields: 
     environment.net.run_operation(seller, rpc(SetDiscount), **{"name": "friends", "percent": "10", **fields})
 
 
-def get_member_price(environment: OrderEnvironment, tiers: list[list[int]] | None = None) -> dict[str, Any]:
+def get_member_price(environment: OrderEnvironment, tiers: list[list[int]] | None = None) -> Any:
     """Return the price of anna's flour as bert sees it."""
     anna, context = environment.net["anna"].member_id.hex(), environment.net["bert"].context
-    listing = {"member": anna, "sku": "flour", "price": {"minor": 250, "currency": "EUR"}, "price_tiers": tiers or []}
+    listing: Any = {
+        "member": anna,
+        "sku": "flour",
+        "price": {"minor": 250, "currency": "EUR"},
+        "price_tiers": tiers or [],
+    }
     return context.database.read(lambda tx: CustomerPrices(tx, context, context.member_id).apply(listing))
 
 

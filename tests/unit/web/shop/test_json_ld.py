@@ -18,7 +18,7 @@ STOCK_LEVEL = {
 }
 
 
-def listing_json(**fields: Any) -> dict[str, Any]:
+def listing_json(**fields: Any) -> Any:
     """Return a listing in the API's format."""
     price = {"minor": 1250, "currency": "EUR", "text": "12.50 EUR"}
     base = {"member": "ab" * 20, "member_name": "Anna", "sku": "H/1", "title": "Hammer", "price": price, "stock": []}

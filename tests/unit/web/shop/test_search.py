@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.categories.tree import get_default_tree
+from coopnode.catalog.listing_views import ListingView
 from coopnode.common.errors import InvalidInputError
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.rendering.filters import get_gross_price_minor
@@ -122,5 +123,5 @@ def test_url_encodes_the_whole_search() -> None:
         ({"tax_bp": 1_900, "tax_included": False}, 768),
     ],
 )
-def test_offers_are_compared_by_gross_price(tax_fields: dict[str, Any], minor: int) -> None:
-    assert get_gross_price_minor({"price": {"minor": 645}, **tax_fields}) == minor
+def test_offers_are_compared_by_gross_price(tax_fields: ListingView, minor: int) -> None:
+    assert get_gross_price_minor({"price": {"minor": 645, "currency": "EUR", "text": ""}, **tax_fields}) == minor

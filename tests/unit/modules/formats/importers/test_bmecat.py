@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers.reader import ImportedListing, SkippedRow, read_listings
+from coopnode.protocol.catalog.listings import ListingRecord
 from tests.unit.inventory.importers.sample_files import EXAMPLES, listings_by_sku, read_example, write_file
 
-BOLT = {
+BOLT: ListingRecord = {
     "title": "Hexagon bolt M8 x 40, zinc plated",
     "text": "Strength class 8.8.",
     "brand": "Tilia",

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
+from coopnode.protocol.catalog.listings import ListingRecord
 from tests.unit.inventory.importers.sample_files import listings_by_sku, read_example, summarize_bad_rows, write_file
 
-HONEY: dict[str, Any] = {
+HONEY: ListingRecord = {
     "title": "Lime blossom honey",
     "text": "Runny, from one valley.",
     "price_minor": 790,
@@ -19,7 +19,7 @@ HONEY: dict[str, Any] = {
     "gtin": "2300000022223",
     "url": "https://orchard.example/honey",
 }
-EXTRA_FIELDS: dict[str, Any] = {
+EXTRA_FIELDS: ListingRecord = {
     "category": ["Food", "Honey"],
     "unit": "GRM",
     "pack_milli": 500_000,
