@@ -58,5 +58,5 @@ def benchmark_bank_import(lines: int = 10_000, orders: int = 300) -> Iterator[Be
 
 def _execute(shop: OrderEnvironment, request: RpcRequest[ResultT]) -> ResultT:
     context = shop.net["anna"].context
-    result: ResultT = context.write(get_operation(get_operation_name(type(request))).run, context, request)[0]
+    result: ResultT = context.write(get_operation(get_operation_name(type(request))).run, context, request)
     return result

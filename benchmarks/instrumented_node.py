@@ -17,9 +17,9 @@ from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while
 from coopnode.catalog.search.index import SearchIndex
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core.context import open_context
-from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import head
+from coopnode.storage.post_commit import PostCommit
 from coopnode.storage.tables.catalogs import CatalogTable, StreamState
 
 Observation = tuple[str, int, float]

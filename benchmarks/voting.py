@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.chain_builder import ChainBuilder, OfflineNode, batched
-from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.blocks import parse_block
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BALLOT_LIST, BLOCK, FINAL, SignedStatement
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage.post_commit import PostCommit
 
 BATCH_SIZE = 100
 """Number of ballots that arrive together and are stored in one transaction."""
@@ -67,12 +67,12 @@ class PollSimulation:
                 self.cost.size[_classify_statement(statement)] += len(statement.signed.to_bytes())
             for name in recipients or tuple(self.nodes):
                 context = self.nodes[name].context
-                self.run_timed(name, phase, lambda node=context, items=items: node.write(node.ingest_items, items)[1])  # type: ignore[misc]
+                self.run_timed(name, phase, lambda node=context, items=items: node.commit(node.ingest_items, items)[1])  # type: ignore[misc]
 
     def run_due_work(self, phase: str) -> None:
         """Let both nodes do any work that is due."""
         for name, node in self.nodes.items():
-            self.run_timed(name, phase, lambda context=node.context: context.write(context.process_pending))  # type: ignore[misc]
+            self.run_timed(name, phase, lambda context=node.context: context.commit(context.process_pending)[1])  # type: ignore[misc]
 
     def run_timed(self, name: str, phase: str, action: Callable[[], PostCommit]) -> None:
         """Time an action on one node and forward the statements that it publishes."""

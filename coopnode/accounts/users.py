@@ -19,7 +19,6 @@ from coopnode.accounts.rpc_schemas import (
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.unicode import normalize_unicode
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
@@ -118,26 +117,24 @@ def _list_users(tx: Transaction, _context: NodeContext, _request: ListUsers) -> 
     return UserList(views, bool(tx.meta.get_int(SECOND_FACTOR_META_KEY)))
 
 
-def _set_second_factor_policy(
-    tx: Transaction, context: NodeContext, request: SetSecondFactorPolicy
-) -> tuple[UserList, PostCommit]:
+def _set_second_factor_policy(tx: Transaction, context: NodeContext, request: SetSecondFactorPolicy) -> UserList:
     tx.meta.set_int(SECOND_FACTOR_META_KEY, int(request.is_required))
     for user in tx.users.list_all():
         if user.password_hash and must_use_passkey(tx, user):  # a session may have begun with the password alone
             tx.sessions.delete_for_user(user.user_id)
-    return _list_users(tx, context, ListUsers()), PostCommit()
+    return _list_users(tx, context, ListUsers())
 
 
-def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> tuple[UserView, PostCommit]:
+def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> UserView:
     username = parse_username(request.username)
     if request.role is not Role.OWNER:
         ensure_owner(tx)
     if tx.users.find(username) is not None:
         raise InvalidInputError("There is already a user named '{name}'.", name=username)
-    return build_user_view(tx, _create_user(tx, username, request.role, can_vote=request.can_vote)), PostCommit()
+    return build_user_view(tx, _create_user(tx, username, request.role, can_vote=request.can_vote))
 
 
-def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> tuple[UserView, PostCommit]:
+def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> UserView:
     user = require_user(tx, request.username)
     changed = replace(
         user,
@@ -150,25 +147,25 @@ def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> tuple
     tx.users.update(changed)
     if changed.is_disabled:
         tx.sessions.delete_for_user(user.user_id)
-    return build_user_view(tx, changed), PostCommit()
+    return build_user_view(tx, changed)
 
 
-def _remove_user(tx: Transaction, _context: NodeContext, request: RemoveUser) -> tuple[UserView, PostCommit]:
+def _remove_user(tx: Transaction, _context: NodeContext, request: RemoveUser) -> UserView:
     user = require_user(tx, request.username)
     _require_other_owner(tx, user)
     view = build_user_view(tx, user)
     tx.sessions.delete_for_user(user.user_id)
     tx.users.delete(user.user_id)
-    return view, PostCommit()
+    return view
 
 
-def _reset_user(tx: Transaction, _context: NodeContext, request: ResetUser) -> tuple[UserView, PostCommit]:
+def _reset_user(tx: Transaction, _context: NodeContext, request: ResetUser) -> UserView:
     user = replace(require_user(tx, request.username), password_hash="", totp_secret=b"", recovery_codes="")
     tx.users.update(user)
     for passkey in tx.users.list_passkeys(user.user_id):
         tx.users.delete_passkey(user.user_id, passkey.credential_id)
     tx.sessions.delete_for_user(user.user_id)
-    return build_user_view(tx, user), PostCommit()
+    return build_user_view(tx, user)
 
 
 def _list_enabled_owners(tx: Transaction) -> list[UserRow]:

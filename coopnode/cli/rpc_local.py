@@ -54,7 +54,7 @@ class LocalRpcClient:
         try:
             self._context = handover.complete_handover(self._context)
             # As at node startup: publish pending changes now if no peer needs to be consulted.
-            self._context.mark_announced(self._context.write(self._context.process_pending))
+            self._context.write_offline(self._context.process_pending)
             inventory_tasks.catch_up(self._context)
         except BaseException:
             self.close()
@@ -102,11 +102,8 @@ class LocalRpcClient:
                 "No node is running in {path}. Start it with `coopnode run`.", path=self._context.data_dir.path
             )
         if operation.is_read_only:
-            return self._context.database.read(operation.run, self._context, request)[0]
-        result, post_commit = self._context.write(operation.run, self._context, request)
-        # Update the high-water mark with every stored head, or the next start would assume a restored backup.
-        self._context.mark_announced(post_commit)
-        return result
+            return self._context.database.read(operation.run, self._context, request)
+        return self._context.write_offline(operation.run, self._context, request)
 
     def close(self) -> None:
         """Close the database and release the lock."""

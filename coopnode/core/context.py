@@ -24,7 +24,6 @@ from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.core.isolation import ItemOutcome, isolate
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.core.replica_scope import ReplicaScopeResolver
 from coopnode.core.supervision import TaskSupervisor
@@ -51,6 +50,7 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_DELTA_OPS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Database, Transaction, disk_reserve, open_database
+from coopnode.storage.post_commit import PostCommit
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -143,6 +143,18 @@ class NodeContext:
         with self._restore_on_error():
             return self.database.write(function, *args, **kwargs)
 
+    def commit(
+        self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
+    ) -> tuple[T, PostCommit]:
+        """Like `write`, but also return the follow-up work, for a caller that does it."""
+        return self.write(lambda tx: (function(tx, *args, **kwargs), tx.take_post_commit()))
+
+    def write_offline(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Like `write`, for a function that may publish while no node runs. Peers are told at the next start."""
+        result, post_commit = self.commit(function, *args, **kwargs)
+        self.mark_announced(post_commit)  # or the next start would assume a restored backup
+        return result
+
     @contextmanager
     def isolate(self, tx: Transaction) -> Iterator[ItemOutcome]:
         """Like `isolation.isolate`, but also roll back this context's in-memory state."""
@@ -230,9 +242,7 @@ class NodeContext:
 
     # Incoming items
 
-    def ingest_items(
-        self, tx: Transaction, items: Sequence[tuple[ItemKind, bytes]]
-    ) -> tuple[list[IngestResult], PostCommit]:
+    def ingest_items(self, tx: Transaction, items: Sequence[tuple[ItemKind, bytes]]) -> list[IngestResult]:
         """Validate and store signed gossip from peers, then process its consequences."""
         results = [self.ingest.ingest_received(tx, kind, data) for kind, data in items]
         for result in results:
@@ -242,20 +252,19 @@ class NodeContext:
                 and result.statement.member_id == self.member_id
             ):
                 self.consensus.on_unknown_own_statement(tx, result.statement)
-        post_commit = PostCommit()
-        self._handle_ingest_results(tx, results, post_commit)
-        post_commit.merge(self.process_pending(tx))
-        return results, post_commit
+        self._handle_ingest_results(tx, results)
+        self.process_pending(tx)
+        return results
 
     def import_blocks(
         self, tx: Transaction, blocks: Iterable[bytes], identity_statements: Iterable[bytes]
-    ) -> tuple[PostCommit, ProtocolError | None]:
+    ) -> ProtocolError | None:
         """Import finalized blocks, along with the signed key changes needed to verify them.
 
         Stops at the first invalid batch of blocks (finality certificate) and returns its error; earlier blocks stay
         imported.
         """
-        post_commit, rejection = PostCommit(), None
+        has_new_blocks, rejection = False, None
         roster_proof = tx.meta.get(local_coop_state.ROSTER_PROOF_KEY)
         if roster_proof is not None:  # blocks apply to the genesis, not to the preview
             self._set_roster_proof(tx, None)
@@ -263,15 +272,14 @@ class NodeContext:
             self.ingest.ingest_received(tx, ItemKind.IDENTITY, data)
         try:
             for data in blocks:
-                post_commit.roster_changed = (
-                    self._import_certificate(tx, data, post_commit) or post_commit.roster_changed
-                )
+                has_new_blocks |= self._import_certificate(tx, data)
         except ProtocolError as error:
             rejection = None if self.consensus.has_unapplied_block(tx) else error  # the gap is not the peer's fault
-        if roster_proof is not None and not post_commit.roster_changed:
+        if roster_proof is not None and not has_new_blocks:
             self._set_roster_proof(tx, roster_proof)
-        post_commit.merge(self.process_pending(tx))
-        return post_commit, rejection
+        tx.post_commit.roster_changed |= has_new_blocks
+        self.process_pending(tx)
+        return rejection
 
     def import_roster_proof(self, tx: Transaction, data: bytes) -> None:
         """Preview the co-op's public state, unless this node has blocks or a newer preview. Raises ProtocolError."""
@@ -288,7 +296,7 @@ class NodeContext:
         tx.meta.set(local_coop_state.ROSTER_PROOF_KEY, data)
         self.reload(tx)
 
-    def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
+    def _import_certificate(self, tx: Transaction, certificate: bytes) -> bool:
         """Import one batch of finalized blocks; return whether it was new.
 
         If it is rejected, retry the gossip that was waiting for missing data and import once more. That gossip may hold
@@ -300,35 +308,33 @@ class NodeContext:
             retried = self.ingest.retry_deferred(tx)
             if not any(result.status is IngestStatus.ACCEPTED for result in retried):
                 raise
-            self._handle_ingest_results(tx, retried, post_commit)
+            self._handle_ingest_results(tx, retried)
             return self.consensus.import_certificate(tx, certificate)
 
-    def process_pending(self, tx: Transaction) -> PostCommit:
+    def process_pending(self, tx: Transaction) -> None:
         """Run consensus, retry deferred gossip and publish pending catalog edits."""
-        post_commit = PostCommit()
         self.publisher.update_phase(tx, self.membership)
         if self.publisher.may_have_voted:
             self.publisher.may_have_voted = False
             self.consensus.suspend_voting(tx)
         if self.publisher.needs_rebroadcast:
             self.publisher.needs_rebroadcast = False
-            post_commit.own_items.extend(self._load_own_statements(tx))
+            tx.post_commit.own_items.extend(self._load_own_statements(tx))
         while True:
             progress = self.consensus.advance(tx)
-            post_commit.own_items.extend(progress.statements)
-            post_commit.roster_changed = post_commit.roster_changed or progress.finalized_count > 0
-            self._handle_ingest_results(tx, self.ingest.retry_deferred(tx), post_commit)
+            tx.post_commit.own_items.extend(progress.statements)
+            tx.post_commit.roster_changed |= progress.finalized_count > 0
+            self._handle_ingest_results(tx, self.ingest.retry_deferred(tx))
             if not progress.finalized_count:
                 break
         if self.is_member and not self._was_member:  # readmitted: peers have dropped everything we published
-            post_commit.own_items.extend(
+            tx.post_commit.own_items.extend(
                 [*self._load_own_statements(tx), *map(_head_to_item, self.publisher.get_own_heads(tx))]
             )
         self._was_member = self.is_member
         self.consensus_due_ms = self.consensus.next_deadline_ms()
         self.publisher.update_phase(tx, self.membership)
-        post_commit.merge(self.publish(tx))
-        return post_commit
+        self.publish(tx)
 
     def _load_own_statements(self, tx: Transaction) -> list[GossipItem]:
         own_statements = [
@@ -340,50 +346,48 @@ class NodeContext:
             for statement in own_statements
         ]
 
-    def _handle_ingest_results(self, tx: Transaction, results: Iterable[IngestResult], post_commit: PostCommit) -> None:
+    def _handle_ingest_results(self, tx: Transaction, results: Iterable[IngestResult]) -> None:
         for result in results:
             if result.status is not IngestStatus.ACCEPTED or result.item is None:
                 continue
-            post_commit.items.append(result.item)
+            tx.post_commit.items.append(result.item)
             statement = result.statement
             if (
                 statement is not None
                 and statement.kind == statements.CONTACT
                 and "recover_since_ms" in statement.fields
             ):
-                post_commit.recovery_requests.append((statement.member_id, statement.fields["recover_since_ms"]))
+                tx.post_commit.recovery_requests.append((statement.member_id, statement.fields["recover_since_ms"]))
             if result.head is not None:
                 if result.head.stream.member_id == self.member_id:
                     self.publisher.handle_own_head(tx, result.head)
                     if self.publisher.phase is PublisherPhase.BEHIND:
-                        post_commit.heads.append(result.head)
+                        tx.post_commit.heads.append(result.head)
                 else:
-                    post_commit.heads.append(result.head)
+                    tx.post_commit.heads.append(result.head)
 
     # Publishing
 
-    def publish(self, tx: Transaction) -> PostCommit:
+    def publish(self, tx: Transaction) -> None:
         """Publish pending catalog edits, if it is safe to sign a new catalog version now."""
-        post_commit = PostCommit()
         self.publish_due_ms = None
         if self.publisher.phase is not PublisherPhase.READY or self.membership is None:
-            return post_commit
+            return
         if not self.publisher.can_sign(tx, self.membership):
-            return post_commit
+            return
         if tx.meta.get(PUBLISHING_PAUSED_KEY) is not None:
-            return post_commit
+            return
         if self.publisher.get_own_head(tx) is None and not tx.pending_edits.get(PROFILE, PROFILE_KEY)[0]:
             # Every member publishes its profile first, so having no head for a member always means that data is
             # missing.
             profile = records.encode_record(PROFILE, PROFILE_KEY, {"name": self.config.name})
             tx.pending_edits.add([(PROFILE, PROFILE_KEY, profile)])
         if self._is_over_quota(tx):
-            return post_commit  # the edits stay queued on disk; one later head will cover them all
+            return  # the edits stay queued on disk; one later head will cover them all
         for published in self.publisher.publish(tx, self.membership.coop_id):
             self._get_own_account().force_consume(self.env.monotonic_ms(), get_head_cost(published.head))
-            post_commit.published.append(published)
-            post_commit.own_items.append(_head_to_item(published.head))
-        return post_commit
+            tx.post_commit.published.append(published)
+            tx.post_commit.own_items.append(_head_to_item(published.head))
 
     def _get_own_account(self) -> AuthorRateLimiter:
         now_ms, quota = self.env.monotonic_ms(), self.get_quota(self.member_id)
@@ -416,7 +420,7 @@ class NodeContext:
 
     # Creating, inviting and joining
 
-    def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> PostCommit:
+    def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> None:
         """Create a co-op with this member as its only founder."""
         if self.membership is not None:
             raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
@@ -427,7 +431,7 @@ class NodeContext:
         except ProtocolError as error:
             raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
         self.import_genesis(tx, genesis.bundle, genesis.coop_id)
-        return self.process_pending(tx)
+        self.process_pending(tx)
 
     def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:
         """Verify and store the founding data (genesis) of *coop_id*, an ID from an invitation or from this node."""
@@ -439,9 +443,7 @@ class NodeContext:
             for statement in founder.log:
                 self.ingest.store_identity(tx, founder.member_id, statement)
 
-    def create_invitation(
-        self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]
-    ) -> tuple[str, PostCommit]:
+    def create_invitation(self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]) -> str:
         """Sign an invitation and return its text form."""
         current_membership = self.require_membership()
         self.require_member()
@@ -457,7 +459,8 @@ class NodeContext:
         text = invitation.format_invitation(
             InvitationCode(current_membership.coop_id, statements.decode_statement(item.data), tuple(endpoints))
         )
-        return text, PostCommit(own_items=[item])
+        tx.post_commit.own_items.append(item)
+        return text
 
     def create_application(
         self, tx: Transaction, parsed_invitation: InvitationCode, *, associate: bool = False
@@ -486,22 +489,21 @@ class NodeContext:
 
     def publish_contact(
         self, tx: Transaction, endpoints: Sequence[str], messaging_fields: Mapping[str, Any] = NO_MESSAGING_FIELDS
-    ) -> PostCommit:
+    ) -> None:
         """Publish this node's name, URLs and settings for receiving direct messages, if any of them has changed."""
         if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
-            return PostCommit()
-        post_commit = self._request_rename(tx)
+            return
+        self._request_rename(tx)
         fields = {"name": self.config.name, "endpoints": list(endpoints), **messaging_fields}
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
             statement = statements.decode_statement(item.data)
             if statement.kind == statements.CONTACT and statement.fields == fields:
-                return post_commit
-        post_commit.own_items.append(self.consensus.publish_statement(tx, statements.CONTACT, fields))
-        return post_commit
+                return
+        tx.post_commit.own_items.append(self.consensus.publish_statement(tx, statements.CONTACT, fields))
 
-    def _request_rename(self, tx: Transaction) -> PostCommit:
+    def _request_rename(self, tx: Transaction) -> None:
         """Ask the tellers to record the configured name, unless it is recorded, requested or another member's."""
         name, roster = self.config.name, self.require_membership().roster
         slot = statements.compute_slot(statements.RENAME, self.member_id)
@@ -511,23 +513,22 @@ class NodeContext:
             or (pending is not None and statements.decode_statement(pending).fields["name"] == name)
             or self.get_trading_names(tx).find_holder(name, self.member_id) is not None
         ):
-            return PostCommit()
+            return
         item = self.consensus.publish_statement(tx, statements.RENAME, {"slot": roster.slot, "name": name})
-        return PostCommit(own_items=[item])
+        tx.post_commit.own_items.append(item)
 
-    def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> PostCommit:
+    def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:
         """Switch to a new signing key for everything signed from now on. The key file must already be written."""
         self.keys = new_keys
         self.publisher.keys = new_keys
         if self.membership is None:
-            return PostCommit()
+            return
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])
         if result.item is None:
             raise NodeError("The new key was rejected: {detail}.", detail=result.detail)
         tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
-        post_commit = PostCommit(own_items=[result.item])
-        post_commit.merge(self.process_pending(tx))
-        return post_commit
+        tx.post_commit.own_items.append(result.item)
+        self.process_pending(tx)
 
     # Helpers
 
@@ -548,13 +549,15 @@ class NodeContext:
             )
 
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
-        """Sign a statement (such as a ballot) as this member. Raises InvalidInputError if the protocol rejects it."""
+        """Sign and broadcast a statement, such as a ballot. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
         try:
-            return self.consensus.publish_statement(tx, kind, fields, revision)
+            item = self.consensus.publish_statement(tx, kind, fields, revision)
         except ProtocolError as error:
             message = f"Invalid {kind}: {error.detail}."
             raise InvalidInputError(message, code=error.reason.value) from error
+        tx.post_commit.own_items.append(item)
+        return item
 
 
 def _head_to_item(head: SignedHead) -> GossipItem:

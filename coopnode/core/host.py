@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Concatenate, ParamSpec, Protocol, TypeVar
 
 if TYPE_CHECKING:
     from coopnode.core.context import NodeContext
-    from coopnode.core.post_commit import PostCommit
     from coopnode.storage import Transaction
 
 P = ParamSpec("P")
@@ -34,5 +33,5 @@ class NodeHost(Protocol):
     async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
         """Write without waiting for fsync; a power failure may undo it."""
 
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
+    async def run_action(self, action: Callable[[Transaction], T]) -> T:
         """Run `action` in a write transaction, then its post-commit work."""

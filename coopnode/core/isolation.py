@@ -17,7 +17,6 @@ from coopnode.storage.tables.jobs import JobRow
 
 if TYPE_CHECKING:
     from coopnode.core.context import NodeContext
-    from coopnode.core.post_commit import PostCommit
 
 T = TypeVar("T")
 
@@ -58,17 +57,17 @@ def try_consensus_item(
     return None
 
 
-def _ingest_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
-    return context.ingest_items(tx, [(ItemKind(job.key.partition(" ")[0]), job.payload)])[1]
+def _ingest_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    context.ingest_items(tx, [(ItemKind(job.key.partition(" ")[0]), job.payload)])
 
 
-def _restart_consensus(tx: Transaction, context: NodeContext, _: JobRow) -> PostCommit:
+def _restart_consensus(tx: Transaction, context: NodeContext, _: JobRow) -> None:
     context.consensus.reset_cache()
-    return context.process_pending(tx)
+    context.process_pending(tx)
 
 
-def _import_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
-    return context.import_blocks(tx, [job.payload], [])[0]
+def _import_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    context.import_blocks(tx, [job.payload], [])
 
 
 def _refuse_discard(*_: object) -> None:

@@ -24,7 +24,6 @@ from coopnode.storage.tables.jobs import JobRow, JobStatus
 
 if TYPE_CHECKING:
     from coopnode.core.context import NodeContext
-    from coopnode.core.post_commit import PostCommit
 
 log = logging.getLogger(__name__)
 MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
@@ -73,9 +72,9 @@ class JobKind:
     """Called before the operator discards a job. Raises NodeError to refuse."""
 
 
-def in_transaction(action: Callable[[Transaction, NodeContext, JobRow], PostCommit]) -> JobHandler:
+def in_transaction(action: Callable[[Transaction, NodeContext, JobRow], None]) -> JobHandler:
     """Return a handler that runs *action* in one write transaction."""
-    return lambda host, job: host.run_action(lambda tx: (None, action(tx, host.context, job)))
+    return lambda host, job: host.run_action(lambda tx: action(tx, host.context, job))
 
 
 def set_aside(

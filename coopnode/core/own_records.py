@@ -8,7 +8,6 @@ from itertools import chain
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -18,9 +17,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import InventoryFilter
 
 
-def publish_records(
-    tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]
-) -> PostCommit:
+def publish_records(tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]) -> None:
     """Publish records in this member's catalog; a value of None deletes one. Raises InvalidInputError."""
     encoded = [
         (collection, key, None if value is None else encode_own_record(collection, key, value))
@@ -28,7 +25,7 @@ def publish_records(
     ]
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
-    return context.publish(tx)
+    context.publish(tx)
 
 
 def encode_own_record(collection: str, key: bytes, value: Mapping[str, object]) -> bytes:

@@ -12,7 +12,7 @@ Runs in a write transaction. Call `mark_announced` before sending new heads. See
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -37,6 +37,7 @@ from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction, instance_ids
+from coopnode.storage.post_commit import PublishedHead
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.storage.trie.staged_edits import commit_staged_edits
@@ -87,15 +88,6 @@ class _StreamDraft:
     stream_state: StreamState
     ops: dict[str, dict[bytes, bytes | None]] = field(default_factory=dict)
     changed: dict[str, CollectionChanges] = field(default_factory=dict)
-
-
-@dataclass(frozen=True, slots=True)
-class PublishedHead:
-    """A newly signed catalog version (head) and its changes."""
-
-    head: SignedHead
-    changed: Mapping[str, CollectionChanges]
-    change_seq: int
 
 
 PublisherSnapshot = tuple[

@@ -1,22 +1,22 @@
 """The RPC mechanism: binds operation names to handlers and validates their arguments.
 
-Each operation runs in one transaction. Features list theirs in `OPERATIONS`, and `node.registry` collects them.
+An operation runs in one transaction, unless it needs the network or other services of a running node.
+Features list theirs in `OPERATIONS`, and `node.registry` collects them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
 
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.features import find_owner
 from coopnode.common.rpc import RequestT, RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.storage import Transaction
 
@@ -26,28 +26,32 @@ _MAX_INTEGER = 2**53
 
 @dataclass(frozen=True, slots=True)
 class RpcOperation:
-    """Binds a request type to its handler. Create it with `query` or `mutation`."""
+    """Binds a request type to its handler. Create it with `query`, `mutation` or `node_operation`."""
 
     request_type: type[RpcRequest[Any]]
-    handler: Callable[[Transaction, NodeContext, Any], Any]
+    handler: Callable[[Transaction, NodeContext, Any], Any] | None
     is_read_only: bool
+    on_node: Callable[[Any, Any], Awaitable[Any]] | None = None
+    """What a running node calls instead of `handler`, with itself (a `NodeRuntime`) and the request."""
 
     @property
     def name(self) -> str:
         """The operation's name on the control socket."""
         return get_operation_name(self.request_type)
 
-    def run(self, tx: Transaction, context: NodeContext, request: RpcRequest[Any]) -> tuple[Any, PostCommit]:
-        """Run the handler in `tx` and return its result with the work to do after the commit.
+    def run(self, tx: Transaction, context: NodeContext, request: RpcRequest[Any]) -> Any:
+        """Run the handler in `tx` and return its result.
 
-        Raises InvalidInputError if the request holds a value that the database cannot store.
+        Raises InvalidInputError if the request holds a value that the database cannot store, and NodeError if the
+        operation needs a running node.
         """
+        if self.handler is None:
+            raise NodeError("No node is running in {path}. Start it with `coopnode run`.", path=context.data_dir.path)
         if not request.is_binary:
             _validate_storable(request)
         if not self.is_read_only and (module := find_owner(self.request_type)):
             tx.modules.enable(module)
-        result = self.handler(tx, context, request)
-        return (result, PostCommit()) if self.is_read_only else result
+        return self.handler(tx, context, request)
 
 
 def query(
@@ -58,10 +62,20 @@ def query(
 
 
 def mutation(
-    request_type: type[RequestT], handler: Callable[[Transaction, NodeContext, RequestT], tuple[object, PostCommit]]
+    request_type: type[RequestT],
+    handler: Callable[[Transaction, NodeContext, RequestT], object],
+    *,
+    on_node: Callable[[Any, RequestT], Awaitable[object]] | None = None,
 ) -> RpcOperation:
-    """Declare an operation that writes. The handler returns the request's result type and a `PostCommit`."""
-    return RpcOperation(request_type, handler, is_read_only=False)
+    """Declare an operation that writes. *on_node* can add work around `NodeRuntime.transact` on a running node."""
+    return RpcOperation(request_type, handler, is_read_only=False, on_node=on_node)
+
+
+def node_operation(
+    request_type: type[RequestT], handler: Callable[[Any, RequestT], Awaitable[object]], *, is_read_only: bool = False
+) -> RpcOperation:
+    """Declare an operation that needs a running node. The handler takes the `NodeRuntime` and the request."""
+    return RpcOperation(request_type, None, is_read_only, on_node=handler)
 
 
 def _validate_storable(arguments: object) -> None:

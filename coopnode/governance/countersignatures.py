@@ -13,7 +13,6 @@ from typing import Any
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import get_head_slot
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance import offices
 from coopnode.protocol.catalog import countersignatures, records
 from coopnode.protocol.catalog import head as catalog_head
@@ -235,14 +234,14 @@ class OfficeRecords:
         return True
 
 
-def countersign_ended_terms(tx: Transaction, context: NodeContext) -> PostCommit:
+def countersign_ended_terms(tx: Transaction, context: NodeContext) -> None:
     """Countersign the records (guides, brands, ...) of officeholders whose term ended, to prevent later changes.
 
     Does nothing unless this member is among those randomly chosen to countersign. Some of them also keep copies.
     """
-    post_commit, now_ms = PostCommit(), context.env.now_ms()
+    now_ms = context.env.now_ms()
     if context.membership is None or not context.is_member:
-        return post_commit
+        return
     for office in COLLECTIONS:
         terms = offices.get_terms(tx, context.membership, office)
         office_records, roster = OfficeRecords(tx, context, office, terms), context.membership.roster
@@ -255,5 +254,4 @@ def countersign_ended_terms(tx: Transaction, context: NodeContext) -> PostCommit
                 continue
             rows = list(office_records.build_countersignatures(author))
             if rows:
-                post_commit.merge(own_records.publish_records(tx, context, rows))
-    return post_commit
+                own_records.publish_records(tx, context, rows)

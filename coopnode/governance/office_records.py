@@ -11,7 +11,6 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance import offices
 from coopnode.governance.countersignatures import OfficeRecords
 from coopnode.protocol.catalog import office_records
@@ -34,7 +33,7 @@ def load_office_records(
 
 def publish_office_records(
     tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, str, dict[str, Any]]], after_ms: int
-) -> PostCommit:
+) -> None:
     """Publish records, such as guides or brands, as an elected officeholder.
 
     Each row is (collection, subject, value) and is timestamped later than `after_ms`. The caller checks authorization.
@@ -49,7 +48,7 @@ def publish_office_records(
         raise InvalidInputError(
             "This cannot be published: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    return own_records.publish_records(
+    own_records.publish_records(
         tx,
         context,
         [(name, office_records.make_office_record_key(subject, at_ms), value) for name, subject, value in entries],

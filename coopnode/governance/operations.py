@@ -7,7 +7,6 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import (
     audit,
@@ -56,14 +55,14 @@ from coopnode.storage import Transaction
 # Proposals
 
 
-def create_proposal(tx: Transaction, context: NodeContext, request: CreateProposal) -> tuple[ProposalView, PostCommit]:
+def create_proposal(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalView:
     """Submit a proposal."""
-    proposal, post_commit = service.submit_proposal(tx, context, proposal_builder.build_draft(tx, context, request))
-    post_commit.merge(context.process_pending(tx))
-    return serialize_proposal(tx, context, proposal), post_commit
+    proposal = service.submit_proposal(tx, context, proposal_builder.build_draft(tx, context, request))
+    context.process_pending(tx)
+    return serialize_proposal(tx, context, proposal)
 
 
-def second_proposal(tx: Transaction, context: NodeContext, request: SecondProposal) -> tuple[ProposalView, PostCommit]:
+def second_proposal(tx: Transaction, context: NodeContext, request: SecondProposal) -> ProposalView:
     """Second a proposal so that it goes to a vote."""
     statement = find_proposal(tx, context, request.proposal)
     if statement.member_id == context.member_id:
@@ -73,12 +72,12 @@ def second_proposal(tx: Transaction, context: NodeContext, request: SecondPropos
         raise NodeError("This proposal has been withdrawn.")
     if stage != "proposed":
         raise NodeError("Voting on this proposal has already started. Use `coopnode vote cast`.")
-    post_commit = service.second_proposal(tx, context, statement.statement_id)
-    post_commit.merge(context.process_pending(tx))
-    return serialize_proposal(tx, context, statement), post_commit
+    service.second_proposal(tx, context, statement.statement_id)
+    context.process_pending(tx)
+    return serialize_proposal(tx, context, statement)
 
 
-def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> tuple[CastBallotResult, PostCommit]:
+def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> CastBallotResult:
     """Cast or change this member's ballot. A string choice is parsed as user input."""
     statement = find_proposal(tx, context, request.proposal)
     poll = context.require_membership().roster.polls.get(statement.statement_id)
@@ -94,9 +93,9 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> t
         choice = parsing.parse_election_choice(choice, fields["method"], fields["options"])
     elif isinstance(choice, str):
         choice = parsing.parse_choice(choice, fields["method"], fields["options"], fields["effect"].get("name", ""))
-    _ballot, post_commit = service.cast_ballot(tx, context, poll, choice, request.reason)
+    service.cast_ballot(tx, context, poll, choice, request.reason)
     proposal = serialize_proposal(tx, context, statement)
-    return CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields)), post_commit
+    return CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields))
 
 
 def get_ballot_status(tx: Transaction, context: NodeContext, request: ConfirmBallot) -> BallotStatus:
@@ -104,22 +103,18 @@ def get_ballot_status(tx: Transaction, context: NodeContext, request: ConfirmBal
     return ballot_status.get_ballot_status(tx, context, find_proposal(tx, context, request.proposal).statement_id)
 
 
-def comment_on_proposal(
-    tx: Transaction, context: NodeContext, request: CommentOnProposal
-) -> tuple[ProposalView, PostCommit]:
+def comment_on_proposal(tx: Transaction, context: NodeContext, request: CommentOnProposal) -> ProposalView:
     """Comment on a proposal."""
     statement = find_proposal(tx, context, request.proposal)
-    post_commit = service.add_comment(tx, context, statement.statement_id, request.text)
-    return serialize_proposal(tx, context, statement), post_commit
+    service.add_comment(tx, context, statement.statement_id, request.text)
+    return serialize_proposal(tx, context, statement)
 
 
-def conclude_proposal(
-    tx: Transaction, context: NodeContext, request: ConcludeProposal
-) -> tuple[ProposalView, PostCommit]:
+def conclude_proposal(tx: Transaction, context: NodeContext, request: ConcludeProposal) -> ProposalView:
     """Publish the proposer's summary of the outcome of a vote."""
     statement = find_proposal(tx, context, request.proposal)
-    post_commit = service.publish_outcome(tx, context, statement, request.text)
-    return serialize_proposal(tx, context, statement), post_commit
+    service.publish_outcome(tx, context, statement, request.text)
+    return serialize_proposal(tx, context, statement)
 
 
 def get_proposal(tx: Transaction, context: NodeContext, request: GetProposal) -> ProposalView:

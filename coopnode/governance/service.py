@@ -12,7 +12,6 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance import labels, proposal_checks
 from coopnode.protocol.crypto.belenios.ballots import BallotOwner
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
@@ -48,7 +47,7 @@ class ProposalDraft:
     """When the decision should be reviewed; 0 if unspecified."""
 
 
-def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft) -> tuple[SignedStatement, PostCommit]:
+def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft) -> SignedStatement:
     """Sign a proposal. Its poll opens with the next block once enough members have seconded it."""
     membership = context.require_membership()
     if draft.effect["kind"] != "appeal":
@@ -80,7 +79,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
         ) from error
     proposal_checks.check_dates(poll, now_ms)
     proposal_checks.check_schedule(poll, draft.window_ms, draft.review_ms)
-    return proposal, PostCommit(own_items=[item])
+    return proposal
 
 
 def require_voting_rights(context: NodeContext) -> None:
@@ -101,15 +100,15 @@ def require_voting_rights(context: NodeContext) -> None:
     raise NodeError("You are a non-voting associate. Ask a member to propose full membership (`--reinstate`).")
 
 
-def second_proposal(tx: Transaction, context: NodeContext, proposal_id: bytes) -> PostCommit:
+def second_proposal(tx: Transaction, context: NodeContext, proposal_id: bytes) -> None:
     """Second a proposal."""
     require_voting_rights(context)
-    return PostCommit(own_items=[context.sign_statement(tx, statements.SECOND, {"proposal": proposal_id})])
+    context.sign_statement(tx, statements.SECOND, {"proposal": proposal_id})
 
 
 def cast_ballot(
     tx: Transaction, context: NodeContext, poll: PollState, choice: Any, reason: str = ""
-) -> tuple[SignedStatement, PostCommit]:
+) -> SignedStatement:
     """Cast or change this member's ballot."""
     now_ms = context.env.now_ms()
     if poll.secret is not None and poll.secret.is_generating_key:
@@ -144,7 +143,7 @@ def cast_ballot(
     if reason:
         fields["reason"] = reason
     item = context.sign_statement(tx, statements.BALLOT, fields, revision)
-    return statements.decode_statement(item.data), PostCommit(own_items=[item])
+    return statements.decode_statement(item.data)
 
 
 def _encrypt_ballot(
@@ -167,7 +166,7 @@ def _encrypt_ballot(
         raise InvalidInputError("Invalid ballot: {detail}.", detail=error.detail, code=error.reason.value) from error
 
 
-def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text: str) -> PostCommit:
+def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text: str) -> None:
     """Publish a comment on a proposal."""
     numbers = [
         statement.fields["number"]
@@ -175,46 +174,42 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
         if statement.kind == statements.COMMENT and statement.member_id == context.member_id
     ]
     fields = {"proposal": proposal_id, "number": max(numbers, default=-1) + 1, "text": text}
-    return PostCommit(own_items=[context.sign_statement(tx, statements.COMMENT, fields)])
+    context.sign_statement(tx, statements.COMMENT, fields)
 
 
-def publish_outcome(tx: Transaction, context: NodeContext, proposal: SignedStatement, text: str) -> PostCommit:
+def publish_outcome(tx: Transaction, context: NodeContext, proposal: SignedStatement, text: str) -> None:
     """Publish the proposer's summary of the outcome of a poll."""
     if proposal.member_id != context.member_id:
         raise NodeError("Only the proposer can publish the outcome. Use `coopnode vote comment` instead.")
-    return PostCommit(
-        own_items=[context.sign_statement(tx, statements.OUTCOME, {"proposal": proposal.statement_id, "text": text})]
-    )
+    context.sign_statement(tx, statements.OUTCOME, {"proposal": proposal.statement_id, "text": text})
 
 
 def attest_member(
     tx: Transaction, context: NodeContext, subject_id: bytes, criterion: str, until_ms: int, reason: str
-) -> PostCommit:
+) -> None:
     """Attest that a member meets a criterion. An `until_ms` of 0 revokes the attestation."""
     fields = {"about": subject_id, "criterion": criterion, "until_ms": until_ms, "reason": reason}
-    return PostCommit(own_items=[context.sign_statement(tx, statements.ATTESTATION, fields)])
+    context.sign_statement(tx, statements.ATTESTATION, fields)
 
 
-def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> PostCommit:
+def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> None:
     """Leave the co-op, effective with the next block."""
     membership = context.require_membership()
     if membership.roster.active == (context.member_id,):
         raise NodeError("You are the only active member, so nobody could record your departure. Stop the node instead.")
-    return PostCommit(
-        own_items=[context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "reason": reason})]
-    )
+    context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "reason": reason})
 
 
-def reactivate_membership(tx: Transaction, context: NodeContext) -> PostCommit:
+def reactivate_membership(tx: Transaction, context: NodeContext) -> None:
     """Ask to restore the voting rights of this member, which is dormant after a period of inactivity."""
     membership = context.require_membership()
     entry = membership.roster.members.get(context.member_id)
     if entry is None or entry.status != DORMANT:
         raise NodeError("This member is not dormant and does not need reactivating.")
-    return PostCommit(own_items=[context.sign_statement(tx, statements.REACTIVATE, {"slot": membership.roster.slot})])
+    context.sign_statement(tx, statements.REACTIVATE, {"slot": membership.roster.slot})
 
 
-def call_to_reconvene(tx: Transaction, context: NodeContext) -> PostCommit:
+def call_to_reconvene(tx: Transaction, context: NodeContext) -> None:
     """Call on the members to replace unresponsive tellers."""
     if context.member_id not in context.require_membership().roster.members.teller_candidates:
         raise NodeError(
@@ -222,6 +217,6 @@ def call_to_reconvene(tx: Transaction, context: NodeContext) -> PostCommit:
             "node running; it rejoins once the others have reconvened."
         )
     if context.consensus.has_standing_call(tx):
-        return PostCommit()  # A new call would restart the waiting period.
+        return  # A new call would restart the waiting period.
     fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms(), "group": b""}
-    return PostCommit(own_items=[context.sign_statement(tx, statements.RECONVENE, fields)])
+    context.sign_statement(tx, statements.RECONVENE, fields)

@@ -11,7 +11,6 @@ from collections.abc import Iterable
 from coopnode.accounts.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations.names import parse_name
 from coopnode.integrations.rpc_schemas import (
@@ -71,7 +70,7 @@ def list_tokens(tx: Transaction, context: NodeContext, _: ListApiTokens) -> ApiT
     )
 
 
-def add_token(tx: Transaction, context: NodeContext, request: AddApiToken) -> tuple[IssuedSecret, PostCommit]:
+def add_token(tx: Transaction, context: NodeContext, request: AddApiToken) -> IssuedSecret:
     """Create a token and return its secret."""
     name, scopes, now_ms = parse_name(request.name), _resolve_scopes(request), context.env.now_ms()
     if request.expires_days is not None and not 1 <= request.expires_days <= MAX_EXPIRY_DAYS:
@@ -80,14 +79,14 @@ def add_token(tx: Transaction, context: NodeContext, request: AddApiToken) -> tu
     secret = TOKEN_PREFIX + context.env.random_bytes(32).hex()
     if not tx.api_tokens.add(ApiTokenRow(_hash_secret(secret), name, " ".join(scopes), now_ms, expires_at_ms, None)):
         raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
-    return IssuedSecret(name, secret), PostCommit()
+    return IssuedSecret(name, secret)
 
 
-def revoke_token(tx: Transaction, context: NodeContext, request: RevokeApiToken) -> tuple[ApiTokenList, PostCommit]:
+def revoke_token(tx: Transaction, context: NodeContext, request: RevokeApiToken) -> ApiTokenList:
     """Delete a token."""
     if not tx.api_tokens.delete(request.name):
         raise NotFoundError("There is no API token named '{name}'.", name=truncate_input(request.name))
-    return list_tokens(tx, context, ListApiTokens()), PostCommit()
+    return list_tokens(tx, context, ListApiTokens())
 
 
 def _resolve_scopes(request: AddApiToken) -> list[Permission]:

@@ -11,7 +11,6 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations.names import parse_name
 from coopnode.integrations.rpc_schemas import (
@@ -75,7 +74,7 @@ def list_webhooks(tx: Transaction, _: NodeContext, __: ListWebhooks) -> WebhookE
     return WebhookEndpointList(endpoints, list(EVENT_TYPES))
 
 
-def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> tuple[IssuedSecret, PostCommit]:
+def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> IssuedSecret:
     """Add an endpoint and return its signing secret."""
     name = parse_name(request.name)
     if tx.webhooks.get_endpoint(name) is not None:
@@ -85,10 +84,10 @@ def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> t
     url, events = _parse_url(context.config, request.url), _parse_events(request.events)
     secret, encrypted = _generate_secret(context)
     tx.webhooks.save_endpoint(WebhookEndpointRow(name, url, events, 0, encrypted))
-    return IssuedSecret(name, secret), PostCommit()
+    return IssuedSecret(name, secret)
 
 
-def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> tuple[WebhookEndpointList, PostCommit]:
+def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> WebhookEndpointList:
     """Change an endpoint's URL or filter, or pause or resume it."""
     row = _require_endpoint(tx, request.name)
     tx.webhooks.save_endpoint(
@@ -100,40 +99,36 @@ def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> t
         )
     )
     tx.jobs.end_backoff(kind=WEBHOOK_JOB, destination=row.name)
-    return list_webhooks(tx, context, ListWebhooks()), PostCommit()
+    return list_webhooks(tx, context, ListWebhooks())
 
 
-def remove_webhook(
-    tx: Transaction, context: NodeContext, request: RemoveWebhook
-) -> tuple[WebhookEndpointList, PostCommit]:
+def remove_webhook(tx: Transaction, context: NodeContext, request: RemoveWebhook) -> WebhookEndpointList:
     """Delete an endpoint."""
     tx.webhooks.delete_endpoint(_require_endpoint(tx, request.name).name)
-    return list_webhooks(tx, context, ListWebhooks()), PostCommit()
+    return list_webhooks(tx, context, ListWebhooks())
 
 
-def rotate_secret(
-    tx: Transaction, context: NodeContext, request: RotateWebhookSecret
-) -> tuple[IssuedSecret, PostCommit]:
+def rotate_secret(tx: Transaction, context: NodeContext, request: RotateWebhookSecret) -> IssuedSecret:
     """Replace an endpoint's signing secret and return the new one."""
     row, (secret, encrypted) = _require_endpoint(tx, request.name), _generate_secret(context)
     until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
     tx.webhooks.save_endpoint(replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms))
-    return IssuedSecret(row.name, secret), PostCommit()
+    return IssuedSecret(row.name, secret)
 
 
-def send_test(tx: Transaction, context: NodeContext, request: SendTestWebhook) -> tuple[QueuedDeliveries, PostCommit]:
+def send_test(tx: Transaction, context: NodeContext, request: SendTestWebhook) -> QueuedDeliveries:
     """Queue a test event."""
     event = WebhookEvent(f"msg_{context.env.random_bytes(16).hex()}", TEST_EVENT, context.env.now_ms())
     tx.webhooks.enqueue(_require_active_endpoint(tx, request.name).name, event)
-    return QueuedDeliveries(1), PostCommit()
+    return QueuedDeliveries(1)
 
 
-def redeliver(tx: Transaction, _: NodeContext, request: RedeliverWebhooks) -> tuple[QueuedDeliveries, PostCommit]:
+def redeliver(tx: Transaction, _: NodeContext, request: RedeliverWebhooks) -> QueuedDeliveries:
     """Queue logged events again."""
     count = tx.webhooks.requeue(_require_active_endpoint(tx, request.name).name, request.event_id)
     if request.event_id and not count:
         raise NotFoundError("The delivery log has no event '{id}'.", id=truncate_input(request.event_id))
-    return QueuedDeliveries(count), PostCommit()
+    return QueuedDeliveries(count)
 
 
 def list_deliveries(tx: Transaction, _: NodeContext, request: ListWebhookDeliveries) -> WebhookDeliveryList:

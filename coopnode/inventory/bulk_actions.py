@@ -11,7 +11,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, ParseError, tru
 from coopnode.common.i18n import Message
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation
 from coopnode.inventory import operations
 from coopnode.inventory.importers import fields
@@ -29,9 +28,7 @@ MAX_BULK_PRODUCTS = 1_000
 MAX_INCREASE_PERCENT = 1_000
 
 
-def update_products(
-    tx: Transaction, context: NodeContext, request: UpdateProducts
-) -> tuple[ProductsUpdated, PostCommit]:
+def update_products(tx: Transaction, context: NodeContext, request: UpdateProducts) -> ProductsUpdated:
     """Apply an action to each product and publish the changes together.
 
     Raises:
@@ -58,8 +55,8 @@ def update_products(
             failures.append(ProductFailure(item.sku, item.title, Message("{reason:sentence}", reason=error)))
     if request.action == "delete":
         operations.queue_removal(tx, context, updated_skus)  # together, because it reads all stock records
-    post_commit = own_records.publish_records(tx, context, ())
-    return ProductsUpdated(get_publication_status(tx, context), updated_skus, failures), post_commit
+    own_records.publish_records(tx, context, ())
+    return ProductsUpdated(get_publication_status(tx, context), updated_skus, failures)
 
 
 def _prepare_action(

@@ -17,7 +17,6 @@ from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory.rpc_schemas import (
     AddListing,
@@ -44,7 +43,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR, SORT_ORDERS, STOCK_CONDITIONS, InventoryFilter
 
 
-def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> tuple[StockChanged, PostCommit]:
+def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> StockChanged:
     """Set a product's stock quantity or availability."""
     sku = request.sku
     if _find_listing(tx, context, _parse_listing_key(sku)) is None:
@@ -58,30 +57,30 @@ def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> tuple
         stock["quantity_milli"] = request.quantity_milli
     else:
         stock["available"] = request.available
-    post_commit = own_records.publish_records(tx, context, [(STOCK, records.make_stock_key(sku), stock)])
+    own_records.publish_records(tx, context, [(STOCK, records.make_stock_key(sku), stock)])
     publication = get_publication_status(tx, context)
-    return StockChanged(publication, sku, request.quantity_milli, request.available), post_commit
+    return StockChanged(publication, sku, request.quantity_milli, request.available)
 
 
-def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> tuple[ListingChanged, PostCommit]:
+def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> ListingChanged:
     """Create or replace a listing."""
     rows: list[tuple[str, bytes, Json]] = [(LISTING, _parse_listing_key(request.sku), request.listing)]
     if request.quantity_milli is not None:
         stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": request.quantity_milli}
         rows.append((STOCK, records.make_stock_key(request.sku), stock))
-    post_commit = own_records.publish_records(tx, context, rows)
-    return ListingChanged(get_publication_status(tx, context), request.sku), post_commit
+    own_records.publish_records(tx, context, rows)
+    return ListingChanged(get_publication_status(tx, context), request.sku)
 
 
-def remove_listing(tx: Transaction, context: NodeContext, request: RemoveListing) -> tuple[ListingChanged, PostCommit]:
+def remove_listing(tx: Transaction, context: NodeContext, request: RemoveListing) -> ListingChanged:
     """Remove a listing and its stock from the catalog."""
     require_listing(tx, context, request.sku)
     queue_removal(tx, context, [request.sku])
-    post_commit = context.publish(tx)
-    return ListingChanged(get_publication_status(tx, context), request.sku), post_commit
+    context.publish(tx)
+    return ListingChanged(get_publication_status(tx, context), request.sku)
 
 
-def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) -> tuple[ListingChanged, PostCommit]:
+def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) -> ListingChanged:
     """Save and remove the listings of a product in one transaction."""
     queue_removal(tx, context, request.removed_skus)
     for index, variant in enumerate(request.variants):
@@ -95,8 +94,8 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
         queue_listing(tx, variant.sku, cast(ListingRecord, variant.listing), is_published=variant.is_published)
         if variant.quantity_milli is not None:
             queue_quantity(tx, context, variant.sku, variant.quantity_milli)
-    post_commit = own_records.publish_records(tx, context, ())
-    return ListingChanged(get_publication_status(tx, context), request.variants[0].sku), post_commit
+    own_records.publish_records(tx, context, ())
+    return ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
 
 
 def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInventoryItem) -> InventoryItemDetails:

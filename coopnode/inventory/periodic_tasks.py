@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import idle, report_progress
 from coopnode.storage import Transaction
 
@@ -25,19 +24,18 @@ def get_wait_s(tx: Transaction, context: NodeContext) -> float:
     return MAX_WAIT_S if due_ms is None else min(MAX_WAIT_S, max(0, due_ms - context.env.now_ms()) / 1_000)
 
 
-def run_due_work(tx: Transaction, context: NodeContext) -> PostCommit:
+def run_due_work(tx: Transaction, context: NodeContext) -> None:
     """Do as much of the work that is due as fits in a short transaction."""
-    return (
+    if journal.is_applying(tx):
         journal.apply_next_batches(tx, context)
-        if journal.is_applying(tx)
-        else product_states.apply_due_prices(tx, context)
-    )
+    else:
+        product_states.apply_due_prices(tx, context)
 
 
 def catch_up(context: NodeContext) -> None:
     """Do all work that is due, in a data directory whose node is not running."""
     while not context.database.read(get_wait_s, context):
-        context.mark_announced(context.write(run_due_work, context))
+        context.write_offline(run_due_work, context)
 
 
 async def run_inventory_tasks(host: NodeHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
@@ -46,5 +44,5 @@ async def run_inventory_tasks(host: NodeHost, sleep: Callable[[float], Awaitable
         if wait_s := await host.read(lambda tx: get_wait_s(tx, host.context)):
             await sleep(wait_s)
         else:
-            await host.run_action(lambda tx: (None, run_due_work(tx, host.context)))
+            await host.run_action(lambda tx: run_due_work(tx, host.context))
             report_progress()

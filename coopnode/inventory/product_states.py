@@ -14,7 +14,6 @@ import msgspec
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind, in_transaction, set_aside
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory import price_schedules
 from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_price, replace_price
 from coopnode.protocol.catalog.head import StreamId
@@ -98,7 +97,7 @@ def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int
     tx.pending_edits.add(rows)
 
 
-def apply_due_prices(tx: Transaction, context: NodeContext) -> PostCommit:
+def apply_due_prices(tx: Transaction, context: NodeContext) -> None:
     """Publish the prices of up to `MAX_PRICE_CHANGES` products for which a period has begun or ended.
 
     A product whose price cannot be determined is set aside, and keeps its current price.
@@ -118,7 +117,7 @@ def apply_due_prices(tx: Transaction, context: NodeContext) -> PostCommit:
                 tx.imports.save_schedule(key, _NEVER_MS, schedule)
     tx.imports.delete_schedules(key for key in keys if key not in states)
     save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)
-    return context.publish(tx)
+    context.publish(tx)
 
 
 def _load_priced_products(
@@ -131,11 +130,11 @@ def _load_priced_products(
     return states
 
 
-def _retry_price_change(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+def _retry_price_change(tx: Transaction, context: NodeContext, job: JobRow) -> None:
     now_ms = context.env.now_ms()
     states = load_products(tx, context, [job.key.encode()], now_ms)
     save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)
-    return context.publish(tx)
+    context.publish(tx)
 
 
 PRICE_CHANGE_JOB = JobKind("price_change", Message("Apply a scheduled price"), run=in_transaction(_retry_price_change))

@@ -8,7 +8,6 @@ from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation
 from coopnode.inventory.operations import require_listing
 from coopnode.inventory.rpc_schemas import ChangeStock, StockBatchChanged, StockChange
@@ -17,7 +16,7 @@ from coopnode.protocol.catalog.records import STOCK
 from coopnode.storage import Transaction
 
 
-def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) -> tuple[StockBatchChanged, PostCommit]:
+def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) -> StockBatchChanged:
     """Apply the changes in order and publish them as one catalog version."""
     levels: dict[str, Json] = {}
     for change in request.changes:
@@ -29,9 +28,9 @@ def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) ->
         levels[change.sku] = _apply_change(levels[change.sku], change, stop_at_zero=request.stop_at_zero)
     updated = {"updated_at_ms": context.env.now_ms()}
     rows = [(STOCK, records.make_stock_key(sku), level | updated) for sku, level in levels.items()]
-    post_commit = own_records.publish_records(tx, context, rows)
+    own_records.publish_records(tx, context, rows)
     results = [StockChange(sku, **level) for sku, level in levels.items()]
-    return StockBatchChanged(get_publication_status(tx, context), results), post_commit
+    return StockBatchChanged(get_publication_status(tx, context), results)
 
 
 def _apply_change(level: Json, change: StockChange, *, stop_at_zero: bool) -> Json:

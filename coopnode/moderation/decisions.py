@@ -13,7 +13,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.i18n import _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import proposal_checks, service
 from coopnode.governance.operations import serialize_proposal
@@ -50,7 +49,7 @@ MAX_RECORDS_PER_SITE = 1_000
 """Limits what one member can make the others read, and the size of the filter in every search."""
 
 
-def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> tuple[HidingResult, PostCommit]:
+def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> HidingResult:
     """Hide a listing or member, or change the reason. Raises InvalidInputError or NotFoundError."""
     reason = reports.parse_text(request.reason, "reason", is_required=True)
     target, now_ms = _resolve_target(tx, context, request.member, request.sku), context.env.now_ms()
@@ -71,7 +70,7 @@ def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> t
     return result
 
 
-def unhide_target(tx: Transaction, context: NodeContext, request: UnhideTarget) -> tuple[HidingResult, PostCommit]:
+def unhide_target(tx: Transaction, context: NodeContext, request: UnhideTarget) -> HidingResult:
     """End one of this operator's decisions. Raises NotFoundError."""
     subject = resolve_member(tx, context, request.member), request.sku
     for record in visibility.list_own_hiding_records(tx, context):
@@ -80,15 +79,15 @@ def unhide_target(tx: Transaction, context: NodeContext, request: UnhideTarget) 
     raise NotFoundError("You have not hidden this. Only a vote can lift a hold or a suspension.")
 
 
-def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> tuple[HidingResult, PostCommit]:
+def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> HidingResult:
     key = record.target.record_key
-    post_commit = own_records.publish_records(tx, context, [(HIDDEN, key, record.to_fields())])
+    own_records.publish_records(tx, context, [(HIDDEN, key, record.to_fields())])
     visibility.invalidate_visibility(tx, context)
     view = _serialize_record(CatalogReader(tx, context), context.member_id, record)
-    return HidingResult(view, is_published=not tx.pending_edits.get(HIDDEN, key)[0]), post_commit
+    return HidingResult(view, is_published=not tx.pending_edits.get(HIDDEN, key)[0])
 
 
-def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) -> tuple[ProposalView, PostCommit]:
+def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) -> ProposalView:
     """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
     reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_membership().roster
     target = _resolve_target(tx, context, request.member, request.sku)
@@ -100,11 +99,11 @@ def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) ->
     if (request.window_ms or 0) > MAX_HOLD_WINDOW_MS:
         raise InvalidInputError("The vote on a hold cannot be made longer than one day. Leave out the voting period.")
     title = _("Hold on a listing") if target.sku else _("Hold on a member's listings")
-    proposal, post_commit = service.submit_proposal(
+    proposal = service.submit_proposal(
         tx, context, service.ProposalDraft(title, reason, effect, window_ms=request.window_ms)
     )
-    post_commit.merge(context.process_pending(tx))
-    return serialize_proposal(tx, context, proposal), post_commit
+    context.process_pending(tx)
+    return serialize_proposal(tx, context, proposal)
 
 
 def _resolve_target(tx: Transaction, context: NodeContext, member: str, sku: str) -> ModerationTarget:

@@ -17,7 +17,6 @@ from coopnode.common.i18n import get_locale
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.moderation.rpc_schemas import (
     DismissReport,
@@ -170,7 +169,7 @@ def close_hidden_reports(tx: Transaction, context: NodeContext, member_id: bytes
             _decide(tx, context, row, ReportStatus.HIDDEN, reason)
 
 
-def dismiss_report(tx: Transaction, context: NodeContext, request: DismissReport) -> tuple[ReportView, PostCommit]:
+def dismiss_report(tx: Transaction, context: NodeContext, request: DismissReport) -> ReportView:
     """Close a report without hiding anything. Raises NodeError."""
     reason, prefix = parse_text(request.reason, "reason", is_required=True), request.report.strip().lower()
     rows = [row for row in tx.listing_reports.list_open() if prefix and row.report_id.hex().startswith(prefix)]
@@ -179,7 +178,7 @@ def dismiss_report(tx: Transaction, context: NodeContext, request: DismissReport
     if len(rows) > 1:
         raise NodeError("'{text}' matches {count} reports. Enter more of the ID.", text=prefix, count=len(rows))
     row = _decide(tx, context, rows[0], ReportStatus.DISMISSED, reason)
-    return serialize_report(CatalogReader(tx, context), row), PostCommit()
+    return serialize_report(CatalogReader(tx, context), row)
 
 
 def _decide(tx: Transaction, context: NodeContext, row: ReportRow, status: ReportStatus, reason: str) -> ReportRow:

@@ -6,7 +6,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.node.registry import get_job_kind
 from coopnode.node.rpc_schemas import ChangedJobs, DiscardJobs, FailedJobList, FailedJobView, ListFailedJobs, RetryJobs
@@ -26,22 +25,22 @@ def list_jobs(tx: Transaction, context: NodeContext, _: ListFailedJobs) -> Faile
     return FailedJobList([_build_view(tx, catalog, get_job_kind(job.kind), job) for job in jobs], counts)
 
 
-def retry_jobs(tx: Transaction, _: NodeContext, request: RetryJobs) -> tuple[ChangedJobs, PostCommit]:
+def retry_jobs(tx: Transaction, _: NodeContext, request: RetryJobs) -> ChangedJobs:
     """Queue failed jobs again. Raises NotFoundError, or NodeError if their kind cannot be retried."""
     jobs = _require_jobs(tx, request.job)
     if get_job_kind(jobs[0].kind).run is None:
         raise NodeError("This job cannot be retried. You can only discard it.")
-    return ChangedJobs(sum(tx.jobs.restart(job_id=job.job_id) for job in jobs)), PostCommit()
+    return ChangedJobs(sum(tx.jobs.restart(job_id=job.job_id) for job in jobs))
 
 
-def discard_jobs(tx: Transaction, context: NodeContext, request: DiscardJobs) -> tuple[ChangedJobs, PostCommit]:
+def discard_jobs(tx: Transaction, context: NodeContext, request: DiscardJobs) -> ChangedJobs:
     """Delete failed jobs. Raises NotFoundError, or NodeError if their kind refuses."""
     jobs = _require_jobs(tx, request.job)
     for job in jobs:
         if discard := get_job_kind(job.kind).discard:
             discard(tx, context, job)
         tx.jobs.delete(job_id=job.job_id)
-    return ChangedJobs(len(jobs)), PostCommit()
+    return ChangedJobs(len(jobs))
 
 
 def _require_jobs(tx: Transaction, text: str) -> list[JobRow]:

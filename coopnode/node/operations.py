@@ -16,7 +16,6 @@ from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import list_warnings
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
@@ -98,21 +97,19 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
     return warnings
 
 
-def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
+def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> PublishResult:
     """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
     context.publisher.force_ready(tx, context.require_membership())
-    post_commit = context.process_pending(tx)
-    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+    context.process_pending(tx)
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def take_over_publishing(
-    tx: Transaction, context: NodeContext, request: TakeOverPublishing
-) -> tuple[PublishResult, PostCommit]:
+def take_over_publishing(tx: Transaction, context: NodeContext, request: TakeOverPublishing) -> PublishResult:
     """Resume publishing from this node after another node with the same keys was detected."""
     context.publisher.take_over(tx, context.require_membership())
-    post_commit = context.process_pending(tx)
-    post_commit.heads.extend(context.publisher.recovery_targets.values())
-    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+    context.process_pending(tx)
+    tx.post_commit.heads.extend(context.publisher.recovery_targets.values())
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
 def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> ProfileSchema:
@@ -124,7 +121,7 @@ def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> P
     return msgspec.convert({**record, "logo": record.get("logo", b"").hex() or None}, ProfileSchema)
 
 
-def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> tuple[PublishResult, PostCommit]:
+def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> PublishResult:
     """Publish the member's profile. Raises InvalidInputError."""
     context.check_name(tx, request.profile.name or "")
     record = msgspec.to_builtins(request.profile)
@@ -136,8 +133,8 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> t
         record["country"] = regions.parse_country(request.profile.country)
     if request.profile.languages:
         record["languages"] = list(dict.fromkeys(map(regions.parse_language, request.profile.languages)))
-    post_commit = own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
-    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
 def snapshot_database(tx: Transaction, context: NodeContext, request: SnapshotDatabase) -> BackupSource:

@@ -38,7 +38,7 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     context = host.context
 
     async def countersign() -> None:
-        await host.run_action(lambda tx: (None, countersignatures.countersign_ended_terms(tx, context)))
+        await host.run_action(lambda tx: countersignatures.countersign_ended_terms(tx, context))
 
     async def expire_audit_log() -> None:
         await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))

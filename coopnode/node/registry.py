@@ -15,13 +15,13 @@ from coopnode.core.rpc import RpcOperation
 
 @lru_cache(maxsize=1024)
 def find_operation(name: str) -> RpcOperation | None:
-    """Return the single-transaction operation called `name`, if any. Imports only the modules that may define it."""
+    """Return the operation called `name`, if any. Imports only the modules that may define it."""
     modules = _import_files("operations", name.partition(".")[0])
     return next((operation for module in modules for operation in module.OPERATIONS if operation.name == name), None)
 
 
 def load_operations() -> dict[str, RpcOperation]:
-    """Import all features and return their single-transaction operations by name."""
+    """Import all features and return their operations by name."""
     modules = (module for prefix in get_index("operations") for module in _import_files("operations", prefix))
     return {operation.name: operation for module in modules for operation in module.OPERATIONS}
 

@@ -28,7 +28,6 @@ from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.core.supervision import TaskWork, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
@@ -71,6 +70,7 @@ from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import StorageError, Transaction
+from coopnode.storage.post_commit import PostCommit
 
 with lazy_imports():
     from coopnode.p2p import mdns
@@ -211,7 +211,7 @@ class NodeRuntime:
     async def start_coop_services(self) -> None:
         """Start the activities that require a co-op, such as sync and discovery. Idempotent."""
         self.context.consensus.heartbeats.is_node_running = True
-        await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
+        await self.run_action(lambda tx: self.context.process_pending(tx))
         invited = await self.read(load_invitation_urls)
         self.peer_client.invitation_urls = invited
         await self.reachability.announce_urls(invited)
@@ -234,8 +234,11 @@ class NodeRuntime:
     # Transactions
 
     async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run `function` in a write transaction. Raises its exceptions, and StorageError."""
-        return await self._run_on_writer(lambda: self.context.write(function, *args, **kwargs))
+        """Run `function` in a write transaction, then its follow-up work. Raises its exceptions, and StorageError."""
+        result, post_commit = await self._run_on_writer(lambda: self.context.commit(function, *args, **kwargs))
+        if post_commit != PostCommit():
+            await self.run_post_commit(post_commit, None)
+        return result
 
     async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` in a read snapshot on a reader thread, with the current locale."""
@@ -244,22 +247,28 @@ class NodeRuntime:
             return await self.remote_catalogs.read(self._readers, work)
         return await asyncio.get_running_loop().run_in_executor(self._readers, copy_context().run, work)
 
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        """Run an action in a write transaction, then run its follow-up work, such as broadcasting and indexing."""
+    async def run_action(self, action: Callable[[Transaction], T]) -> T:
+        """Like `write`, for an action that may need listings from other nodes, or move a deadline of consensus."""
+        work = partial(self.context.commit, action)
         if self.scope.replica is ReplicaMode.FULL:
-            result, post_commit = await self.write(action)
+            result, post_commit = await self._run_on_writer(work)
         else:
-            work = partial(self.context.write, action)
             result, post_commit = await self.remote_catalogs.write(self._run_on_writer, work)
         await self.run_post_commit(post_commit, None)
         return result
 
     async def execute(self, request: RpcRequest[T]) -> T:
-        """Run an RPC operation in one transaction and return its result. Raises NodeError or StorageError."""
+        """Run an RPC operation and return its result. Raises NodeError or StorageError."""
+        on_node = registry.get_operation(get_operation_name(type(request))).on_node
+        result: T = await (on_node(self, request) if on_node else self.transact(request))
+        return result
+
+    async def transact(self, request: RpcRequest[T]) -> T:
+        """Run only the transaction of an RPC operation, without its `on_node`. Raises NodeError or StorageError."""
         operation = registry.get_operation(get_operation_name(type(request)))
         result: T
         if operation.is_read_only:
-            result, _ = await self.read(operation.run, self.context, request)
+            result = await self.read(operation.run, self.context, request)
         else:
             result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
         return result
@@ -284,7 +293,7 @@ class NodeRuntime:
             self.delivery_loop.wake()
         if post_commit.recovery_requests:
             await self.run_action(
-                lambda tx: (None, recovery.serve_recovery_requests(tx, self.context, post_commit.recovery_requests))
+                lambda tx: recovery.serve_recovery_requests(tx, self.context, post_commit.recovery_requests)
             )
         if any(item.kind is ItemKind.STATEMENT for item in post_commit.items):
             await self._update_scope()
@@ -346,7 +355,9 @@ class NodeRuntime:
 
     async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
         """Apply finalized governance blocks. Raises ProtocolError at the first invalid one, keeping those before it."""
-        post_commit, error = await self.write(self.context.import_blocks, blocks, identity_statements)
+        error, post_commit = await self._run_on_writer(
+            self.context.commit, self.context.import_blocks, blocks, identity_statements
+        )
         await self.run_post_commit(post_commit, None)
         if error is not None:
             raise error
@@ -354,9 +365,9 @@ class NodeRuntime:
     async def record_peer_synced(self, member_id: bytes) -> None:
         """Record that a peer reported which version of our catalog it has, which may unblock publishing."""
 
-        def record_response(tx: Transaction) -> tuple[None, PostCommit]:
+        def record_response(tx: Transaction) -> None:
             self.context.publisher.record_peer_synced(tx, member_id, self.context.membership)
-            return None, self.context.process_pending(tx)
+            self.context.process_pending(tx)
 
         previous_phase = self.context.publisher.phase
         await self.run_action(record_response)
@@ -445,10 +456,10 @@ class NodeRuntime:
         self.recent_changes.record_change(result.stream, result.changed)
         if result.stream.member_id == self.context.member_id:
 
-            def resume_publishing(tx: Transaction) -> tuple[None, PostCommit]:
+            def resume_publishing(tx: Transaction) -> None:
                 own_records.rebuild_inventory_index(tx, self.context.member_id)
                 self.context.publisher.on_own_stream_synced(tx, self.context.membership)
-                return None, self.context.process_pending(tx)
+                self.context.process_pending(tx)
 
             await self.run_action(resume_publishing)
 
@@ -471,12 +482,12 @@ class NodeRuntime:
             if verified or rejections:
                 await self.write(record_dial_results, verified, rejections, self.context.env.now_ms())
 
-    def _process_tick(self, tx: Transaction) -> tuple[None, PostCommit]:
+    def _process_tick(self, tx: Transaction) -> None:
         # A timer covers every kind of erasure and expiry, so that none has to remember to ask for this.
         if (now_ms := self.context.env.monotonic_ms()) >= self._log_truncation_due_ms:
             self._log_truncation_due_ms = now_ms + LOG_TRUNCATION_INTERVAL_MS
             tx.meta.should_truncate_log = True
-        return None, self.context.process_pending(tx)
+        self.context.process_pending(tx)
 
     def _get_tick_delay_s(self) -> float:
         now_ms = self.context.env.monotonic_ms()
@@ -536,4 +547,4 @@ class NodeRuntime:
 def _ingest_batches(
     tx: Transaction, context: NodeContext, batches: list[Sequence[IncomingItem]]
 ) -> list[tuple[list[IngestResult], PostCommit]]:
-    return [context.ingest_items(tx, items) for items in batches]
+    return [(context.ingest_items(tx, items), tx.take_post_commit()) for items in batches]

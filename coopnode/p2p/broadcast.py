@@ -11,12 +11,12 @@ from collections.abc import Iterable
 
 from coopnode.common.environment import Environment
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import idle
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.limits import MAX_SEEN_ITEMS
 from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage, WireMessage
 from coopnode.protocol.p2p.plumtree import LinkStats, PlumtreeBroadcast
+from coopnode.storage.post_commit import PostCommit
 
 
 class GossipBroadcaster:

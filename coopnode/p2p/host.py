@@ -10,7 +10,6 @@ from coopnode.core.host import NodeHost
 if TYPE_CHECKING:
     from coopnode.common.replica_config import ReplicaScope
     from coopnode.core.ingest.pipeline import IngestResult
-    from coopnode.core.post_commit import PostCommit
     from coopnode.p2p.connection import PeerConnection
     from coopnode.p2p.gossip_service import GossipService, IncomingItem
     from coopnode.p2p.peer_bans import PeerBanList
@@ -22,6 +21,7 @@ if TYPE_CHECKING:
     from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
     from coopnode.protocol.catalog.head import SignedHead, StreamId
     from coopnode.storage import Transaction
+    from coopnode.storage.post_commit import PostCommit
 
 
 class PeerHost(NodeHost, Protocol):

@@ -338,7 +338,7 @@ def _prepare_application(
 
 def _make_block_importer(context: NodeContext) -> Callable[[Sequence[bytes], Sequence[bytes]], Awaitable[None]]:
     async def import_blocks(blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        _, rejection = context.write(context.import_blocks, blocks, identity_statements)
+        rejection = context.write(context.import_blocks, blocks, identity_statements)
         if rejection is not None:
             raise rejection
 

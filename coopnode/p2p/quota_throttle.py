@@ -18,7 +18,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from coopnode.core.ingest.pipeline import IngestStatus
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import idle
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.host import PeerHost
@@ -37,6 +36,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import StorageError
+from coopnode.storage.post_commit import PostCommit
 
 log = logging.getLogger(__name__)
 MIN_COOLDOWN_MS = 1_000

@@ -19,6 +19,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.module_states import ModuleStateTable
+from coopnode.storage.post_commit import PostCommit
 from coopnode.storage.tables.api_tokens import ApiTokenTable
 from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.blocks import BlockTable
@@ -134,23 +135,40 @@ class Transaction:
     listing_reports: ListingReportTable
     offers: OfferTable
     _module_tables: dict[object, Any] = field(default_factory=dict)
+    _post_commits: list[PostCommit] = field(default_factory=lambda: [PostCommit()])
+    """One for the transaction and one for each open savepoint."""
 
     def table(self, table_type: Callable[[Transaction], T]) -> T:
         """Return the accessor of a module's tables, a `ModuleTable`."""
         table: T = self._module_tables.get(table_type) or self._module_tables.setdefault(table_type, table_type(self))
         return table
 
+    @property
+    def post_commit(self) -> PostCommit:
+        """Collects the work to do once this write transaction has committed. A rollback discards it."""
+        return self._post_commits[-1]
+
+    def take_post_commit(self) -> PostCommit:
+        """Return the work collected so far and start over. Call it outside of savepoints."""
+        collected = self._post_commits[0]
+        self._post_commits[:] = [PostCommit()]
+        return collected
+
     def begin_savepoint(self) -> None:
         """Start a part of a write transaction that can be undone on its own. Savepoints nest."""
         self.connection.execute("SAVEPOINT item")
+        self._post_commits.append(PostCommit())
 
     def end_savepoint(self, *, roll_back: bool) -> None:
-        """Keep or undo the writes since the matching `begin_savepoint`."""
+        """Keep or undo the writes and the follow-up work since the matching `begin_savepoint`."""
+        collected = self._post_commits.pop()
         if roll_back:
             self.connection.execute("ROLLBACK TO item")
             self.catalogs.clear_cache()
             self.gossip_items.clear_cache()
             self.modules.clear_cache()
+        else:
+            self.post_commit.merge(collected)
         self.connection.execute("RELEASE item")
 
 
@@ -223,6 +241,8 @@ class Database:
                     self.write_error, self.write_failures = str(storage_error), self.write_failures + 1
                 raise storage_error from error
             raise
+        finally:
+            self._writer.take_post_commit()  # nothing may carry over to the next transaction
         if connection.total_changes != changes_before:
             self.version, self.write_error = self.version + 1, ""
         if self._writer.jobs.has_new_work:

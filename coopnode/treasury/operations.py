@@ -14,7 +14,6 @@ from coopnode.common.money import format_minor, parse_price
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.governance.operations import find_proposal
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -70,9 +69,7 @@ def get_spending_cover(tx: Transaction, context: NodeContext, request: GetSpendi
     return payouts.get_spending_cover(tx, context, find_proposal(tx, context, request.proposal))
 
 
-def record_journal_entry(
-    tx: Transaction, context: NodeContext, request: RecordJournalEntry
-) -> tuple[RecordedJournalEntry, PostCommit]:
+def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> RecordedJournalEntry:
     """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
     _require_treasurer(tx, context)
     entry = _build_journal_entry(tx, context, request)
@@ -90,9 +87,7 @@ def record_journal_entry(
     return _publish(tx, context, dict(entry.record))
 
 
-def reverse_journal_entry(
-    tx: Transaction, context: NodeContext, request: ReverseJournalEntry
-) -> tuple[RecordedJournalEntry, PostCommit]:
+def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:
     """Void any treasurer's journal entry. Both stay visible. Treasurer only."""
     _require_treasurer(tx, context)
     prefix, reason = request.entry.strip().lower(), " ".join(request.reason.split())
@@ -109,9 +104,7 @@ def reverse_journal_entry(
     return _publish(tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason})
 
 
-def set_treasury_account(
-    tx: Transaction, context: NodeContext, request: SetTreasuryAccount
-) -> tuple[RecordedJournalEntry, PostCommit]:
+def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTreasuryAccount) -> RecordedJournalEntry:
     """Publish the account into which members pay their statements. Treasurer only."""
     _require_treasurer(tx, context)
     party = parse_party(request.account.name, request.account.iban, request.account.bic)
@@ -120,7 +113,7 @@ def set_treasury_account(
     )
 
 
-def _publish(tx: Transaction, context: NodeContext, *values: Json) -> tuple[RecordedJournalEntry, PostCommit]:
+def _publish(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
     """Add records to the journal, dated now unless they have a date, and return the ID of the first."""
     now_ms = context.env.now_ms()
     rows = [
@@ -131,9 +124,9 @@ def _publish(tx: Transaction, context: NodeContext, *values: Json) -> tuple[Reco
         )
         for index, value in enumerate(values)
     ]
-    post_commit = own_records.publish_records(tx, context, rows)
+    own_records.publish_records(tx, context, rows)
     entry_id = journal.derive_entry_id(context.member_id, rows[0][1])
-    return RecordedJournalEntry(get_publication_status(tx, context), entry_id.hex()), post_commit
+    return RecordedJournalEntry(get_publication_status(tx, context), entry_id.hex())
 
 
 def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
@@ -149,9 +142,7 @@ def export_statements(tx: Transaction, context: NodeContext, request: ExportStat
     return TreasuryExport(billing_statements.export_statements_csv(tx, context, period))
 
 
-def mark_statement_paid(
-    tx: Transaction, context: NodeContext, request: MarkStatementPaid
-) -> tuple[StatementSettlement, PostCommit]:
+def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStatementPaid) -> StatementSettlement:
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
     _require_treasurer(tx, context)
     period, member_id = parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
@@ -171,14 +162,12 @@ def mark_statement_paid(
     values = [
         fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in statement.get_settlement_entries()
     ]
-    _, post_commit = _publish(tx, context, *values)
+    _publish(tx, context, *values)
     amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
-    return StatementSettlement(get_publication_status(tx, context), amount), post_commit
+    return StatementSettlement(get_publication_status(tx, context), amount)
 
 
-def request_proof(
-    tx: Transaction, context: NodeContext, request: RequestProof
-) -> tuple[ProofRequestResult, PostCommit]:
+def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) -> ProofRequestResult:
     """Ask two members for the signed orders behind their differing reports. Treasurer only."""
     if not reports.is_treasurer(tx, context):
         raise NodeError("Only the treasurer can request proof of a disputed claim.")
@@ -189,20 +178,18 @@ def request_proof(
     deadline_ms = audits.request_proof(
         mailbox, (period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer))
     )
-    return ProofRequestResult(deadline_ms), mailbox.post_commit
+    return ProofRequestResult(deadline_ms)
 
 
-def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> tuple[PublishResult, PostCommit]:
+def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> PublishResult:
     """Publish or remove what it costs this member per month to run the node."""
     currency = _resolve_currency(context, request.currency)
     monthly_minor = _parse_amount(request.amount or "0", currency)
     record: Json = {"monthly_minor": monthly_minor, "currency": currency}
     if description := request.description.strip():
         record["text"] = description
-    post_commit = own_records.publish_records(
-        tx, context, [(COST_COLLECTION, COST_KEY, record if monthly_minor else None)]
-    )
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(COST_COLLECTION, COST_KEY, record if monthly_minor else None)])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal) -> TreasuryExport:

@@ -67,7 +67,7 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
 async def store_response(shop: RunningNode, responder_id: bytes) -> None:
     """Store a response to the member's own request, as if its message had arrived."""
     context = shop.node.context
-    requests = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))[0]["rfqs"]
+    requests = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))["rfqs"]
     key = next(response["key"] for response in requests if response["member"] == context.member_id.hex())
     thread_id = rfq_response.derive_response_thread_id(context.member_id, responder_id, key)
     request = RfqResponseRow(

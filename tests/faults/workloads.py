@@ -13,7 +13,6 @@ from typing import Any
 from PIL import Image
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport, FinishImport
@@ -86,9 +85,8 @@ def use_goal_room(market: OrderEnvironment) -> None:
 def import_catalog(market: OrderEnvironment) -> None:
     """Import anna's catalog in two batches."""
 
-    def begin(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def begin(tx: Transaction, context: NodeContext) -> None:
         rpc(BeginImport)(tx, context)
-        return None, PostCommit()
 
     market.net.run_operation("anna", begin)
     for part in range(2):

@@ -25,7 +25,6 @@ from coopnode.core import keystore
 from coopnode.core.charter_presets import CHARTER_PRESETS, CharterPreset
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.ingest.pipeline import IngestResult
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.request_handlers import handle_request, indicates_rollback
@@ -49,6 +48,7 @@ from coopnode.protocol.p2p.messages import (
     TrieResponse,
 )
 from coopnode.storage import Transaction
+from coopnode.storage.post_commit import PostCommit
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -162,8 +162,7 @@ class MemberNode:
 
     def ingest(self, kind: ItemKind, *data: bytes) -> list[IngestResult]:
         """Ingest items without running the post-commit work."""
-        outcomes, _ = self.context.write(self.context.ingest_items, [(kind, payload) for payload in data])
-        return outcomes
+        return self.context.write(self.context.ingest_items, [(kind, payload) for payload in data])
 
     def close(self) -> None:
         self.context.database.close()
@@ -304,14 +303,14 @@ class InMemoryCoop:
     def run_operation(
         self,
         name: str,
-        action: Callable[Concatenate[Transaction, NodeContext, P], tuple[T, PostCommit]],
+        action: Callable[Concatenate[Transaction, NodeContext, P], T],
         /,
         *args: P.args,
         **kw: P.kwargs,
     ) -> T:
         """Run an RPC operation on a node and deliver the resulting items until the queue is empty."""
         context = self.members[name].context
-        result, post_commit = context.write(action, context, *args, **kw)
+        result, post_commit = context.commit(action, context, *args, **kw)
         self.run_post_commit(name, post_commit)
         self.deliver_all()
         return result
@@ -319,20 +318,20 @@ class InMemoryCoop:
     def run_checks(self, *names: str) -> None:
         for name in names or tuple(self.members):
             context = self.members[name].context
-            self.run_post_commit(name, context.write(context.process_pending))
+            self.run_post_commit(name, context.commit(context.process_pending)[1])
         self.deliver_all()
 
     def publish_listings(self, name: str, rows: Mapping[str, str | None]) -> None:
         """Queue listing edits (SKU to title, None to delete) and publish them if that is safe."""
 
-        def publish(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        def publish(tx: Transaction, context: NodeContext) -> None:
             tx.pending_edits.add(
                 [
                     (LISTING, sku.encode(), None) if title is None else make_listing_row(sku, title)
                     for sku, title in rows.items()
                 ]
             )
-            return None, context.publish(tx)
+            context.publish(tx)
 
         self.run_operation(name, publish)
 
@@ -348,7 +347,7 @@ class InMemoryCoop:
             self.connect(name)
 
     def create_invitation(self, name: str, uses: int = 1, days: int = 14) -> str:
-        def invite(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+        def invite(tx: Transaction, context: NodeContext) -> str:
             return context.create_invitation(tx, uses, days, [f"http://{name}.test"])
 
         return self.run_operation(name, invite)
@@ -405,7 +404,7 @@ class InMemoryCoop:
                     continue
                 delivered = [(item.kind, item.data) for item in items if not self.is_lost(source, name, item)]
                 if delivered:
-                    _, post_commit = context.write(context.ingest_items, delivered)
+                    _, post_commit = context.commit(context.ingest_items, delivered)
                     self.run_post_commit(name, post_commit)
 
     def run_post_commit(self, name: str, post_commit: PostCommit) -> None:
@@ -421,11 +420,11 @@ class InMemoryCoop:
         if post_commit.recovery_requests:
             member.context.write(recovery.serve_recovery_requests, member.context, post_commit.recovery_requests)
         if post_commit.roster_changed:
-            self.run_post_commit(name, member.context.write(member.context.process_pending))
+            self.run_post_commit(name, member.context.commit(member.context.process_pending)[1])
 
     def submit_items(self, name: str, source: str | None, kind: ItemKind, *data: bytes) -> list[IngestResult]:
         context = self.members[name].context
-        outcomes, post_commit = context.write(context.ingest_items, [(kind, payload) for payload in data])
+        outcomes, post_commit = context.commit(context.ingest_items, [(kind, payload) for payload in data])
         self.run_post_commit(name, post_commit)
         self.deliver_all()
         return outcomes
@@ -437,7 +436,7 @@ class InMemoryCoop:
         context = self.members[name].context
         response = self.request(via, BlocksRequest(0, context.require_membership().roster.slot))
         assert isinstance(response, BlocksResponse)
-        post_commit, rejection = context.write(context.import_blocks, response.certificates, response.identities)
+        rejection, post_commit = context.commit(context.import_blocks, response.certificates, response.identities)
         assert rejection is None, rejection
         self.run_post_commit(name, post_commit)
 
@@ -455,7 +454,7 @@ class InMemoryCoop:
             ):
                 continue
             context.write(_sync_trie, catalog_head.decode_head(stream_state.head), partial(self.request, other))
-            self.run_post_commit(name, context.write(_resume_publishing, context, head.stream))
+            self.run_post_commit(name, context.commit(_resume_publishing, context, head.stream)[1])
             return True
         return False
 
@@ -494,8 +493,8 @@ def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, Pol
     )
 
 
-def _create_coop(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
-    return None, context.create_coop(tx, "North", CHARTER_PRESETS["fast"])
+def _create_coop(tx: Transaction, context: NodeContext) -> None:
+    context.create_coop(tx, "North", CHARTER_PRESETS["fast"])
 
 
 def _get_heads(tx: Transaction, member_id: bytes) -> list[bytes]:
@@ -530,10 +529,10 @@ def _sync_trie(tx: Transaction, head: SignedHead, send_request: Callable[[DataRe
     tx.catalogs.set_head(stream_state, head.signed.to_bytes())
 
 
-def _resume_publishing(tx: Transaction, context: NodeContext, stream: StreamId) -> PostCommit:
+def _resume_publishing(tx: Transaction, context: NodeContext, stream: StreamId) -> None:
     if stream.member_id == context.member_id:
         context.publisher.on_own_stream_synced(tx, context.membership)
-    return context.process_pending(tx)
+    context.process_pending(tx)
 
 
 def decode_statement(item: GossipItem) -> SignedStatement:
@@ -549,9 +548,9 @@ def get_head_versions(items: Sequence[GossipItem], author: bytes) -> list[tuple[
 def force_rename(net: InMemoryCoop, member: str, name: str) -> None:
     """Have a block record a member's new name without the check that an honest node makes first."""
 
-    def sign(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def sign(tx: Transaction, context: NodeContext) -> None:
         fields = {"slot": context.require_membership().roster.slot, "name": name}
-        return None, PostCommit(own_items=[context.sign_statement(tx, statements.RENAME, fields)])
+        context.sign_statement(tx, statements.RENAME, fields)
 
     net.run_operation(member, sign)
     net.run_checks()

@@ -18,7 +18,6 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.inventory.rpc_schemas import AddListing
@@ -89,7 +88,7 @@ class LiveNode:
     def phase(self) -> PublisherPhase:
         return self.context.publisher.phase
 
-    async def run_operation(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
+    async def run_operation(self, operation: Callable[..., Any], **arguments: Any) -> Any:
         return await self.node.run_action(lambda tx: operation(tx, self.context, **arguments))
 
     async def add_listing(self, sku: str, title: str) -> None:

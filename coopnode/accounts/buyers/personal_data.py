@@ -11,7 +11,6 @@ from coopnode.accounts.buyers import order_history, saved_details
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import users as company_users
 from coopnode.modules.companies.company_users import leave_companies
 from coopnode.modules.companies.tables import CompanyTable
@@ -93,7 +92,7 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
     )
 
 
-def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> tuple[list[str], PostCommit]:
+def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[str]:
     """Delete a user's personal account and erase its finished checkouts. Return the access tokens of the others.
 
     A checkout with goods or money outstanding is neither canceled nor hidden. It continues as a guest's. A company's
@@ -101,7 +100,7 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> tuple
     """
     user = tx.buyer_users.get(user_id)
     if user is None or (user := leave_companies(tx, context, user.email)) is None:
-        return [], PostCommit()
+        return []
     account_id = user.account_id
     mailbox, open_tokens = MessageBox(tx, context), []
     for token in order_history.list_access_tokens(tx, context, account_id):
@@ -111,7 +110,7 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> tuple
         else:
             open_tokens.append(token)
     tx.buyer_users.delete_account(account_id)
-    return open_tokens, mailbox.post_commit
+    return open_tokens
 
 
 def _is_finished(order: OrderRow) -> bool:

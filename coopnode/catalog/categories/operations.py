@@ -23,7 +23,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog.records import CATEGORY
 from coopnode.storage import Transaction
@@ -53,7 +52,7 @@ def list_categories(tx: Transaction, context: NodeContext, request: ListCategori
     return CategoryOverview(get_publication_status(tx, context), categories, own)
 
 
-def map_categories(tx: Transaction, context: NodeContext, request: MapCategories) -> tuple[PublishResult, PostCommit]:
+def map_categories(tx: Transaction, context: NodeContext, request: MapCategories) -> PublishResult:
     """Publish the choices that differ from the current ones. Nothing is saved if one of them is invalid."""
     tree, mappings = get_category_tree(context), dict(_load_own_mappings(tx, context))
     known = {CATEGORY_SEPARATOR.join(path): path for path in _list_own_paths(tx) | mappings.keys()}
@@ -72,8 +71,8 @@ def map_categories(tx: Transaction, context: NodeContext, request: MapCategories
         raise InvalidInputError(
             "You can map at most {limit} categories. Map their parent categories instead.", limit=MAX_MAPPINGS
         )
-    post_commit = own_records.publish_records(tx, context, rows)
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, rows)
+    return PublishResult(get_publication_status(tx, context))
 
 
 def _check_target(tree: CategoryTree, path: CategoryPath) -> None:

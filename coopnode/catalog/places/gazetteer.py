@@ -10,7 +10,6 @@ from coopnode.catalog.places.rpc_schemas import ImportPlaces, ListPlaces, PlaceC
 from coopnode.common.errors import NotFoundError
 from coopnode.common.regions import parse_country
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.storage import Transaction
 from coopnode.storage.tables.places import PlaceRow
@@ -20,22 +19,22 @@ MAX_WORDS = 10
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue", "Ä": "Ae", "Ö": "Oe", "Ü": "Ue"})
 
 
-def import_places(tx: Transaction, _: NodeContext, request: ImportPlaces) -> tuple[PlaceCoverage, PostCommit]:
+def import_places(tx: Transaction, _: NodeContext, request: ImportPlaces) -> PlaceCoverage:
     """Replace the places of the countries in a file."""
     for country in {area.country for area in request.areas}:
         tx.places.delete_country(country)
     tx.places.add(row for area in request.areas for row in _to_rows(area))
-    return PlaceCoverage(tx.places.count_postcodes()), PostCommit()
+    return PlaceCoverage(tx.places.count_postcodes())
 
 
-def remove_places(tx: Transaction, _: NodeContext, request: RemovePlaces) -> tuple[PlaceCoverage, PostCommit]:
+def remove_places(tx: Transaction, _: NodeContext, request: RemovePlaces) -> PlaceCoverage:
     """Delete a country's places. Raises NotFoundError if none were imported."""
     counts = tx.places.count_postcodes()
     country = request.country if request.country in counts else parse_country(request.country)
     if counts.pop(country, None) is None:
         raise NotFoundError("No places have been imported for {country}.", country=country)
     tx.places.delete_country(country)
-    return PlaceCoverage(counts), PostCommit()
+    return PlaceCoverage(counts)
 
 
 def list_places(tx: Transaction, _: NodeContext, _request: ListPlaces) -> PlaceCoverage:

@@ -10,7 +10,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.members.rpc_schemas import (
     CoopView,
@@ -36,7 +35,7 @@ from coopnode.storage import Transaction
 MAX_INVITATION_DAYS = 366
 
 
-def create_coop(tx: Transaction, context: NodeContext, request: CreateCoop) -> tuple[CreatedCoop, PostCommit]:
+def create_coop(tx: Transaction, context: NodeContext, request: CreateCoop) -> CreatedCoop:
     """Create a co-op with this member as its founder."""
     preset = CHARTER_PRESETS.get(request.charter)
     if preset is None:
@@ -45,24 +44,22 @@ def create_coop(tx: Transaction, context: NodeContext, request: CreateCoop) -> t
             charter=request.charter,
             choices=", ".join(CHARTER_PRESETS),
         )
-    post_commit = context.create_coop(tx, request.name, preset)
+    context.create_coop(tx, request.name, preset)
     membership = context.require_membership()
-    post_commit.roster_changed = True
-    return CreatedCoop(membership.roster.name, membership.coop_id.hex(), context.member_id.hex()), post_commit
+    tx.post_commit.roster_changed = True
+    return CreatedCoop(membership.roster.name, membership.coop_id.hex(), context.member_id.hex())
 
 
-def create_invitation(
-    tx: Transaction, context: NodeContext, request: CreateInvitation
-) -> tuple[CreatedInvitation, PostCommit]:
+def create_invitation(tx: Transaction, context: NodeContext, request: CreateInvitation) -> CreatedInvitation:
     """Create an invitation."""
     if not 1 <= request.days <= MAX_INVITATION_DAYS:
         raise InvalidInputError("An invitation must be valid for 1 to {limit} days.", limit=MAX_INVITATION_DAYS)
     if not 1 <= request.uses <= 100:
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
     urls = request.endpoints or get_own_endpoints(context)
-    text, post_commit = context.create_invitation(tx, request.uses, request.days, urls)
+    text = context.create_invitation(tx, request.uses, request.days, urls)
     admission = parameters.get_choice_parameter(context.require_membership().roster.policy, "admission")
-    return CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls)), post_commit
+    return CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls))
 
 
 def list_invitations(tx: Transaction, context: NodeContext, request: ListInvitations) -> InvitationList:
@@ -84,14 +81,12 @@ def list_invitations(tx: Transaction, context: NodeContext, request: ListInvitat
     return InvitationList(sorted(invitations, key=lambda entry: (entry.is_revoked, -entry.created_at_ms)))
 
 
-def revoke_invitation(
-    tx: Transaction, context: NodeContext, request: RevokeInvitation
-) -> tuple[RevokedInvitation, PostCommit]:
+def revoke_invitation(tx: Transaction, context: NodeContext, request: RevokeInvitation) -> RevokedInvitation:
     """Replace an invitation with its revocation (protocol/spec/identity.md section 3.1). Raises NotFoundError."""
     for statement in _load_own_invitations(tx, context):
         if _get_invitation_id(statement) == request.id:
-            item = context.sign_statement(tx, statements.INVITATION, {**statement.fields, "revoked": True})
-            return RevokedInvitation(request.id), PostCommit(own_items=[item])
+            context.sign_statement(tx, statements.INVITATION, {**statement.fields, "revoked": True})
+            return RevokedInvitation(request.id)
     raise NotFoundError(Message("There is no such invitation. It may have expired or been used up."))
 
 

@@ -8,7 +8,6 @@ from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
@@ -32,7 +31,7 @@ from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.storage import Transaction
 
 
-def rotate_keys(tx: Transaction, context: NodeContext, request: RotateKey) -> tuple[RotatedKey, PostCommit]:
+def rotate_keys(tx: Transaction, context: NodeContext, request: RotateKey) -> RotatedKey:
     """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
     passphrase = request.passphrase
     seed = None if request.recovery_key is None else keystore.parse_recovery_key(request.recovery_key)
@@ -51,21 +50,19 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: RotateKey) -> tu
     ):
         # Publishing was halted because this node had the outdated key.
         context.publisher.take_over(tx, context.membership)
-    post_commit = context.rotate_key(tx, new_keys)
+    context.rotate_key(tx, new_keys)
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
-    return RotatedKey(current.epoch, current.key.hex(), recovery_key), post_commit
+    return RotatedKey(current.epoch, current.key.hex(), recovery_key)
 
 
-def set_key_passphrase(
-    tx: Transaction, context: NodeContext, request: SetKeyPassphrase
-) -> tuple[KeyEncryption, PostCommit]:
+def set_key_passphrase(tx: Transaction, context: NodeContext, request: SetKeyPassphrase) -> KeyEncryption:
     """Encrypt or decrypt the key file."""
     path = context.data_dir.keys
     keystore.save_keys(
         path, keystore.load_keys(path, request.passphrase), request.new_passphrase, context.env.random_bytes
     )
-    return KeyEncryption(is_encrypted=request.new_passphrase is not None), PostCommit()
+    return KeyEncryption(is_encrypted=request.new_passphrase is not None)
 
 
 def get_recovery_sheet(tx: Transaction, context: NodeContext, request: GetRecoverySheet) -> RecoverySheet:

@@ -6,7 +6,6 @@ from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import proposal_builder
 from coopnode.governance import service as governance_service
@@ -73,7 +72,7 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
     return ApplicationList(parameters.get_choice_parameter(state.policy, "admission"), applications)
 
 
-def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> tuple[AttestationView, PostCommit]:
+def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> AttestationView:
     """Attest that a member or applicant meets a membership criterion."""
     criteria, criterion = parameters.get_criteria(context.require_membership().roster.policy), request.criterion
     if criterion not in criteria:
@@ -85,10 +84,10 @@ def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) 
     subject_id = proposal_builder.resolve_member_or_applicant(tx, context, request.member)
     if subject_id == context.member_id:
         raise InvalidInputError("You cannot attest for yourself. Ask another member.")
-    post_commit = governance_service.attest_member(tx, context, subject_id, criterion, request.until_ms, request.reason)
-    post_commit.merge(context.process_pending(tx))
+    governance_service.attest_member(tx, context, subject_id, criterion, request.until_ms, request.reason)
+    context.process_pending(tx)
     name = proposal_builder.get_display_name(tx, context, subject_id)
-    return AttestationView(subject_id.hex(), name, criterion, criteria[criterion], request.until_ms), post_commit
+    return AttestationView(subject_id.hex(), name, criterion, criteria[criterion], request.until_ms)
 
 
 def check_name(tx: Transaction, context: NodeContext, request: CheckName) -> AvailableName:
@@ -97,30 +96,26 @@ def check_name(tx: Transaction, context: NodeContext, request: CheckName) -> Ava
     return AvailableName(request.name)
 
 
-def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> tuple[MembershipChange, PostCommit]:
+def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> MembershipChange:
     """Leave the co-op."""
     name = context.require_membership().roster.name
-    post_commit = governance_service.leave_coop(tx, context, request.reason)
-    post_commit.merge(context.process_pending(tx))
-    return MembershipChange(name), post_commit
+    governance_service.leave_coop(tx, context, request.reason)
+    context.process_pending(tx)
+    return MembershipChange(name)
 
 
-def reactivate_membership(
-    tx: Transaction, context: NodeContext, request: ReactivateMembership
-) -> tuple[MembershipChange, PostCommit]:
+def reactivate_membership(tx: Transaction, context: NodeContext, request: ReactivateMembership) -> MembershipChange:
     """Restore the voting rights of this member, which is dormant after a period of inactivity."""
-    post_commit = governance_service.reactivate_membership(tx, context)
-    post_commit.merge(context.process_pending(tx))
-    return MembershipChange(context.require_membership().roster.name), post_commit
+    governance_service.reactivate_membership(tx, context)
+    context.process_pending(tx)
+    return MembershipChange(context.require_membership().roster.name)
 
 
-def call_to_reconvene(
-    tx: Transaction, context: NodeContext, request: CallToReconvene
-) -> tuple[MembershipChange, PostCommit]:
+def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReconvene) -> MembershipChange:
     """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
-    post_commit = governance_service.call_to_reconvene(tx, context)
-    post_commit.merge(context.process_pending(tx))
-    return MembershipChange(context.require_membership().roster.name), post_commit
+    governance_service.call_to_reconvene(tx, context)
+    context.process_pending(tx)
+    return MembershipChange(context.require_membership().roster.name)
 
 
 OPERATIONS = (

@@ -13,7 +13,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import parsing, proposal_builder, proposal_checks, service
 from coopnode.governance.operations import find_proposal, serialize_proposal
@@ -39,7 +38,6 @@ from coopnode.protocol.governance.charter import RULE_FIELDS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.storage import Transaction
 
-ProposalUpdate = tuple[ProposalView, PostCommit]
 AMENDABLE_VALUES: Mapping[str, tuple[str, ...]] = {
     "set_parameter": ("value",),
     "set_rule": ("notice", "window", "quorum", "threshold", "timelock"),
@@ -50,15 +48,14 @@ AMENDABLE_VALUES: Mapping[str, tuple[str, ...]] = {
 """Kind of effect -> the keys that `AmendProposal.values` can have."""
 
 
-def _publish(tx: Transaction, context: NodeContext, kind: str, **fields: Any) -> PostCommit:
-    post_commit = PostCommit(own_items=[context.sign_statement(tx, kind, fields)])
-    post_commit.merge(context.process_pending(tx))
-    return post_commit
+def _publish(tx: Transaction, context: NodeContext, kind: str, **fields: Any) -> None:
+    context.sign_statement(tx, kind, fields)
+    context.process_pending(tx)
 
 
-def _publish_about(tx: Transaction, context: NodeContext, kind: str, poll_id: bytes, **fields: Any) -> ProposalUpdate:
-    post_commit = _publish(tx, context, kind, proposal=poll_id, **fields)
-    return serialize_proposal(tx, context, GovernanceView(tx, context).require_proposal(poll_id)), post_commit
+def _publish_about(tx: Transaction, context: NodeContext, kind: str, poll_id: bytes, **fields: Any) -> ProposalView:
+    _publish(tx, context, kind, proposal=poll_id, **fields)
+    return serialize_proposal(tx, context, GovernanceView(tx, context).require_proposal(poll_id))
 
 
 def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> PollState:
@@ -74,7 +71,7 @@ def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> Pol
     return context.require_membership().roster.polls[poll_id]
 
 
-def withdraw_proposal(tx: Transaction, context: NodeContext, request: WithdrawProposal) -> ProposalUpdate:
+def withdraw_proposal(tx: Transaction, context: NodeContext, request: WithdrawProposal) -> ProposalView:
     """Withdraw this member's proposal."""
     proposal = find_proposal(tx, context, request.proposal)
     if proposal.member_id != context.member_id:
@@ -88,7 +85,7 @@ def withdraw_proposal(tx: Transaction, context: NodeContext, request: WithdrawPr
 # Amendments
 
 
-def amend_proposal(tx: Transaction, context: NodeContext, request: AmendProposal) -> ProposalUpdate:
+def amend_proposal(tx: Transaction, context: NodeContext, request: AmendProposal) -> ProposalView:
     """Move an amendment."""
     poll = _require_notice(tx, context, request.proposal)
     # An amendment does not repeat the nominees.
@@ -128,7 +125,7 @@ def _amend_effect(effect: Mapping[str, Any], values: Mapping[str, str]) -> dict[
     return amended
 
 
-def endorse_amendment(tx: Transaction, context: NodeContext, request: EndorseAmendment) -> ProposalUpdate:
+def endorse_amendment(tx: Transaction, context: NodeContext, request: EndorseAmendment) -> ProposalView:
     """Support a pending amendment."""
     prefix, pending = request.amendment.strip().lower(), views.list_pending(tx, statements.AMENDMENT)
     matches = [amendment for amendment in pending if prefix and amendment.statement_id.hex().startswith(prefix)]
@@ -148,14 +145,14 @@ def endorse_amendment(tx: Transaction, context: NodeContext, request: EndorseAme
 # Elections and offices
 
 
-def nominate_candidate(tx: Transaction, context: NodeContext, request: NominateCandidate) -> ProposalUpdate:
+def nominate_candidate(tx: Transaction, context: NodeContext, request: NominateCandidate) -> ProposalView:
     """Add a candidate to an election."""
     poll = _require_notice(tx, context, request.proposal)
     candidate_id = proposal_builder.resolve_candidate(tx, context, request.candidate)
     return _publish_about(tx, context, statements.NOMINATION, poll.poll_id, candidate=candidate_id)
 
 
-def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomination) -> ProposalUpdate:
+def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomination) -> ProposalView:
     """Accept or decline this member's nomination. This is possible even before the proposal is recorded."""
     proposal = find_proposal(tx, context, request.proposal)
     if context.member_id not in proposal.fields["effect"].get("candidates", ()):
@@ -167,7 +164,7 @@ def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomi
     if status == revisions.DECLINED:
         raise NodeError("You have declined this nomination, which is final.")
     if status == revisions.ACCEPTED and request.accept:
-        return serialize_proposal(tx, context, proposal), PostCommit()
+        return serialize_proposal(tx, context, proposal)
     return _publish_about(tx, context, statements.CANDIDACY, proposal.statement_id, accept=request.accept)
 
 
@@ -178,7 +175,7 @@ def list_own_offices(context: NodeContext) -> dict[str, int]:
     return {office: terms[context.member_id] for office, terms in holders.items() if context.member_id in terms}
 
 
-def resign_office(tx: Transaction, context: NodeContext, request: ResignOffice) -> tuple[ResignationResult, PostCommit]:
+def resign_office(tx: Transaction, context: NodeContext, request: ResignOffice) -> ResignationResult:
     """Resign from an elected office."""
     state, offices = context.require_membership().roster, list_own_offices(context)
     if not offices:
@@ -189,14 +186,14 @@ def resign_office(tx: Transaction, context: NodeContext, request: ResignOffice) 
     text = _("Your resignation ({office}) takes effect once it is recorded, usually within seconds.", office=office)
     if office == effects.TELLERS_OFFICE and context.member_id in state.without_elected(context.member_id).tellers:
         text += " " + _("Seats without an elected teller go by seniority, so your node still serves as a teller.")
-    post_commit = _publish(tx, context, statements.RESIGNATION, office=office, until_ms=offices[office])
-    return ResignationResult(office, text), post_commit
+    _publish(tx, context, statements.RESIGNATION, office=office, until_ms=offices[office])
+    return ResignationResult(office, text)
 
 
 # Proxies
 
 
-def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> tuple[ProxyOverview, PostCommit]:
+def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> ProxyOverview:
     """Give a proxy, replacing any earlier one."""
     service.require_voting_rights(context)
     state = replace(context.require_membership().roster, time_ms=context.env.now_ms())
@@ -221,20 +218,18 @@ def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> tup
     # The protocol allows one day more, in case clocks differ.
     if not 0 < request.duration_ms <= proxies.MAX_PROXY_MS - DAY_MS:
         raise InvalidInputError("A proxy can last for up to one year. Enter a duration such as 30d.")
-    post_commit = _publish(
-        tx, context, statements.PROXY, holder=holder_id, until_ms=state.time_ms + request.duration_ms
-    )
-    return views.serialize_proxies(tx, context), post_commit
+    _publish(tx, context, statements.PROXY, holder=holder_id, until_ms=state.time_ms + request.duration_ms)
+    return views.serialize_proxies(tx, context)
 
 
-def revoke_proxy(tx: Transaction, context: NodeContext, request: RevokeProxy) -> tuple[ProxyOverview, PostCommit]:
+def revoke_proxy(tx: Transaction, context: NodeContext, request: RevokeProxy) -> ProxyOverview:
     """Revoke this member's proxy, even one that is not recorded yet."""
     entry = context.require_membership().roster.proxies.get(context.member_id)
     is_pending = any(item.member_id == context.member_id for item in views.list_pending(tx, statements.PROXY))
     if not is_pending and (entry is None or entry.holder_id is None):
         raise NodeError("You have not given a proxy.")
-    post_commit = _publish(tx, context, statements.PROXY, until_ms=0)
-    return views.serialize_proxies(tx, context), post_commit
+    _publish(tx, context, statements.PROXY, until_ms=0)
+    return views.serialize_proxies(tx, context)
 
 
 def get_proxies(tx: Transaction, context: NodeContext, request: GetProxies) -> ProxyOverview:

@@ -16,7 +16,6 @@ from hashlib import sha256
 import msgspec
 
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.importers.diff import decode_stock
 from coopnode.inventory.importers.models import PRICE_FIELDS
@@ -111,7 +110,7 @@ def commit_batches(
     save_journal(tx, journal)
 
 
-def apply_next_batches(tx: Transaction, context: NodeContext) -> PostCommit:
+def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
     """Apply about `BATCH_RECORDS` committed changes. After the last ones, publish them all."""
     journal = load_journal(tx)
     (first, end), applied_count = journal.remaining, 0
@@ -133,21 +132,18 @@ def apply_next_batches(tx: Transaction, context: NodeContext) -> PostCommit:
         journal.remaining_subtrees = 0
     save_journal(tx, journal)
     if journal.remaining_steps:
-        return PostCommit()
+        return
     tx.imports.delete_batches(journal.undo_batches)
-    post_commit = context.publish(tx)
+    context.publish(tx)
     if journal.known_file is not None and not journal.known_file.inventory_version:
         journal.known_file.inventory_version = get_inventory_version(tx, context) or b"unknown"
         save_journal(tx, journal)
-    return post_commit
 
 
-def complete_import(tx: Transaction, context: NodeContext) -> PostCommit:
+def complete_import(tx: Transaction, context: NodeContext) -> None:
     """Apply all that remains of an interrupted import."""
-    post_commit = PostCommit()
     while is_applying(tx):
-        post_commit.merge(apply_next_batches(tx, context))
-    return post_commit
+        apply_next_batches(tx, context)
 
 
 def get_inventory_version(tx: Transaction, context: NodeContext) -> bytes | None:

@@ -14,7 +14,6 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory.importers import journal, patches, reimport_protection
 from coopnode.inventory.importers.journal import KnownFile
@@ -56,9 +55,9 @@ class _PlanSummary(msgspec.Struct):
     inventory_version: bytes | None
 
 
-def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> tuple[ImportStarted, PostCommit]:
+def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> ImportStarted:
     """Start an import. An uncommitted one is discarded, and an interrupted one is completed."""
-    post_commit = journal.complete_import(tx, context)
+    journal.complete_import(tx, context)
     tx.pending_edits.begin_draft()
     for path in context.data_dir.path.glob(_get_plan_path(context, "*").name):
         path.unlink(missing_ok=True)
@@ -70,8 +69,8 @@ def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) ->
         and context.env.now_ms() < known.valid_until_ms
         and known.inventory_version == journal.get_inventory_version(tx, context)
     ):
-        return ImportStarted(context.env.now_ms(), known.report, known.preview), post_commit
-    return ImportStarted(context.env.now_ms(), country=get_seller_country(tx, context)), post_commit
+        return ImportStarted(context.env.now_ms(), known.report, known.preview)
+    return ImportStarted(context.env.now_ms(), country=get_seller_country(tx, context))
 
 
 def get_seller_country(tx: Transaction, context: NodeContext) -> str:
@@ -80,7 +79,7 @@ def get_seller_country(tx: Transaction, context: NodeContext) -> str:
     return "" if profile is None else str(unpack(profile).get("country", ""))
 
 
-def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> tuple[ImportProgress, PostCommit]:
+def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRows) -> ImportProgress:
     """Add records to the draft. Values are validated here, except patches, which `encode_rows` has validated."""
     valid_values: dict[str, set[bytes]] = {LISTING: set(), STOCK: set()}  # stock levels repeat
     for row, (collection, key, value) in enumerate(request.rows, 1):
@@ -95,7 +94,7 @@ def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRow
         valid_values[collection].add(value)
     own_records.check_disk_quota(context)
     tx.pending_edits.add_to_draft(request.rows)
-    return ImportProgress(len(request.rows)), PostCommit()
+    return ImportProgress(len(request.rows))
 
 
 def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport) -> ImportPreview:
@@ -123,7 +122,7 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     return preview
 
 
-def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) -> tuple[ImportStatus, PostCommit]:
+def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) -> ImportStatus:
     """Commit a previewed import and apply its first changes. From here on, it is completed even after a crash."""
     path = _get_plan_path(context, request.plan_id)
     if not request.plan_id.isalnum() or not path.exists() or journal.is_applying(tx):
@@ -143,14 +142,14 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
     return _apply_next(tx, context)
 
 
-def continue_import(tx: Transaction, context: NodeContext, request: ContinueImport) -> tuple[ImportStatus, PostCommit]:
+def continue_import(tx: Transaction, context: NodeContext, request: ContinueImport) -> ImportStatus:
     """Apply the next changes of a committed import or undo, if any remain."""
-    return _apply_next(tx, context) if journal.is_applying(tx) else (_get_status(tx, context), PostCommit())
+    return _apply_next(tx, context) if journal.is_applying(tx) else _get_status(tx, context)
 
 
-def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) -> tuple[ImportPublished, PostCommit]:
+def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) -> ImportPublished:
     """Publish the draft in this one transaction, without questions. It cannot be undone."""
-    post_commit = journal.complete_import(tx, context)
+    journal.complete_import(tx, context)
     planner, published_count = ImportPlanner(tx, context), 0
     # Planned first, because the planner reads what the changes write.
     for encoded in reversed([journal.encode_batch(batch) for batch in planner.iter_batches()]):
@@ -159,8 +158,8 @@ def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) 
         published_count += len(batch.products) + len(batch.stock)
     tx.pending_edits.begin_draft()
     own_records.check_listing_quota(tx, context)
-    post_commit.merge(context.publish(tx))
-    return ImportPublished(get_publication_status(tx, context), published_count, planner.unknown_count), post_commit
+    context.publish(tx)
+    return ImportPublished(get_publication_status(tx, context), published_count, planner.unknown_count)
 
 
 def get_last_import(tx: Transaction, context: NodeContext, request: GetLastImport) -> ImportStatus:
@@ -168,9 +167,9 @@ def get_last_import(tx: Transaction, context: NodeContext, request: GetLastImpor
     return _get_status(tx, context)
 
 
-def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> tuple[ImportStatus, PostCommit]:
+def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> ImportStatus:
     """Start to reverse the last import. Raises NotFoundError if there is none to undo."""
-    post_commit = journal.complete_import(tx, context)
+    journal.complete_import(tx, context)
     state = journal.load_journal(tx)
     if state.last is None or not _can_undo(state.last, context):
         raise NotFoundError(
@@ -183,14 +182,12 @@ def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> t
     state.last.is_undone = state.is_undoing = True
     state.remaining, state.known_file = (0, state.undo_batches), None
     journal.save_journal(tx, state)
-    status, work = _apply_next(tx, context)
-    post_commit.merge(work)
-    return status, post_commit
+    return _apply_next(tx, context)
 
 
-def _apply_next(tx: Transaction, context: NodeContext) -> tuple[ImportStatus, PostCommit]:
-    post_commit = journal.apply_next_batches(tx, context)
-    return _get_status(tx, context), post_commit
+def _apply_next(tx: Transaction, context: NodeContext) -> ImportStatus:
+    journal.apply_next_batches(tx, context)
+    return _get_status(tx, context)
 
 
 def _get_status(tx: Transaction, context: NodeContext) -> ImportStatus:

@@ -6,7 +6,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_money, parse_price_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.bank import matching, views
 from coopnode.modules.bank.matching import ReviewReason
@@ -44,9 +43,7 @@ BATCH_SIZE = 50
 """Each payment is a signed order event, so a large statement is recorded in steps that let other work through."""
 
 
-def import_statements(
-    tx: Transaction, context: NodeContext, request: ImportBankStatements
-) -> tuple[BankImportReport, PostCommit]:
+def import_statements(tx: Transaction, context: NodeContext, request: ImportBankStatements) -> BankImportReport:
     """Store a file's new entries, and record the first batch of those that name an order."""
     require_can_send(context)
     for statement in request.statements:
@@ -62,7 +59,7 @@ def import_statements(
         sum(len(item.entries) for item in items) for items in (request.statements, statements)
     )
     rows, duplicate_count = matching.store_new_entries(tx, statements)
-    result, post_commit = record_transactions(tx, context, RecordBankTransactions())
+    result = record_transactions(tx, context, RecordBankTransactions())
     return BankImportReport(
         statements=[
             StatementSummary(item.format, item.account, len(item.entries), _describe_balances(item))
@@ -75,12 +72,10 @@ def import_statements(
         duplicate_count=duplicate_count + entry_count - distinct_count,
         unrelated_count=distinct_count - len(rows) - duplicate_count,
         pending_count=sum(statement.pending_count for statement in request.statements),
-    ), post_commit
+    )
 
 
-def record_transactions(
-    tx: Transaction, context: NodeContext, _: RecordBankTransactions
-) -> tuple[RecordingResult, PostCommit]:
+def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTransactions) -> RecordingResult:
     """Record a batch of queued transactions, including any that an interrupted import has left."""
     require_can_send(context)
     mailbox, table = MessageBox(tx, context), tx.table(BankTransactionTable)
@@ -93,9 +88,7 @@ def record_transactions(
         for allocation in table.list_allocations(row.id)
         if allocation.outcome != PaymentOutcome.PAID
     ]
-    return RecordingResult(
-        len(matched), len(batch) - len(matched), exceptions, len(queued) > BATCH_SIZE
-    ), mailbox.post_commit
+    return RecordingResult(len(matched), len(batch) - len(matched), exceptions, len(queued) > BATCH_SIZE)
 
 
 def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTransactions) -> BankTransactionList:
@@ -110,9 +103,7 @@ def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTr
     )
 
 
-def assign_transaction(
-    tx: Transaction, context: NodeContext, request: AssignBankTransaction
-) -> tuple[BankTransactionView, PostCommit]:
+def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBankTransaction) -> BankTransactionView:
     """Record all or part of a transaction under review on a sale."""
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
     left_minor = row.amount_minor - sum(
@@ -134,18 +125,14 @@ def assign_transaction(
     return _finish(mailbox, row.id)
 
 
-def ignore_transaction(
-    tx: Transaction, context: NodeContext, request: IgnoreBankTransaction
-) -> tuple[BankTransactionView, PostCommit]:
+def ignore_transaction(tx: Transaction, context: NodeContext, request: IgnoreBankTransaction) -> BankTransactionView:
     """Set aside what is left of a transaction under review."""
     row = _require_under_review(tx, request.transaction)
     tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.IGNORED.value)
     return _finish(MessageBox(tx, context), row.id)
 
 
-def reopen_transaction(
-    tx: Transaction, context: NodeContext, request: ReopenBankTransaction
-) -> tuple[BankTransactionView, PostCommit]:
+def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBankTransaction) -> BankTransactionView:
     """Undo a transaction's allocations with correcting entries, and return it to review."""
     mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
     for allocation in matching.list_current_allocations(tx, row.id):
@@ -200,9 +187,9 @@ def _require_under_review(tx: Transaction, transaction_id: str) -> BankTransacti
     return row
 
 
-def _finish(mailbox: MessageBox, transaction_id: str) -> tuple[BankTransactionView, PostCommit]:
+def _finish(mailbox: MessageBox, transaction_id: str) -> BankTransactionView:
     row = _require_transaction(mailbox.tx, transaction_id)
-    return views.TransactionViewBuilder(mailbox).build(row), mailbox.post_commit
+    return views.TransactionViewBuilder(mailbox).build(row)
 
 
 OPERATIONS = (

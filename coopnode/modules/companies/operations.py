@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import transfer, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
@@ -27,12 +26,12 @@ def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompani
     )
 
 
-def close_company(tx: Transaction, context: NodeContext, request: CloseCompany) -> tuple[HostedCompanies, PostCommit]:
+def close_company(tx: Transaction, context: NodeContext, request: CloseCompany) -> HostedCompanies:
     """Delete a company's account as its administrator could. Raises NotFoundError."""
     for company in tx.table(CompanyTable).list_all():
         if company.customer_id.hex() == request.company:
-            post_commit = transfer.delete_company(tx, context, company)
-            return list_companies(tx, context, ListCompanies()), post_commit
+            transfer.delete_company(tx, context, company)
+            return list_companies(tx, context, ListCompanies())
     raise NotFoundError("No company on this site has the ID '{id}'.", id=truncate_input(request.company))
 
 

@@ -21,7 +21,6 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import registration, spend, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import CompanyAccess
@@ -87,7 +86,7 @@ def submit_purchase(
     request: PurchaseRequest,
     *,
     is_approved: bool = False,
-) -> tuple[PurchaseRow, PostCommit]:
+) -> PurchaseRow:
     """Order for the user's company, or ask its approvers if a limit is exceeded. The result's `status` says which.
 
     *access_token* is an idempotency key: a second call returns the first purchase. *is_approved* skips the limits and
@@ -99,7 +98,7 @@ def submit_purchase(
     access, cart_id = users.require_access(tx, user_id, CompanyRole.REQUESTER), checkout.hash_access_token(access_token)
     account_id, existing = access.company.account_id, tx.table(CompanyTable).get_purchase(cart_id)
     if existing is not None and existing.account_id == account_id:
-        return existing, PostCommit()
+        return existing
     if existing is not None or tx.orders.list_by_cart(cart_id):
         raise InvalidInputError("The form was invalid and nothing was ordered. Open your cart and try again.")
     check_request(tx, context, access, request, needs_cost_center=not is_approved)
@@ -124,7 +123,7 @@ def submit_purchase(
     if is_approved or not list_approval_reasons(tx, context, access, request.totals, request.cost_center):
         return _send_orders(tx, context, access.company, purchase)
     _request_approval(tx, context, access, purchase)
-    return purchase, PostCommit()
+    return purchase
 
 
 def list_approval_reasons(
@@ -179,7 +178,7 @@ def explain_pending(tx: Transaction, context: NodeContext, purchase: PurchaseRow
 
 def decide_purchase(
     tx: Transaction, context: NodeContext, user_id: int, number: int, status: PurchaseStatus, comment: str = ""
-) -> tuple[PurchaseRow, PostCommit]:
+) -> PurchaseRow:
     """Approve (ORDERED) or reject a pending purchase as an approver, or withdraw it as its requester.
 
     Raises:
@@ -207,7 +206,7 @@ def decide_purchase(
     if status is PurchaseStatus.ORDERED:
         return _send_orders(tx, context, access.company, purchase)
     tx.table(CompanyTable).save_purchase(purchase)
-    return purchase, PostCommit()
+    return purchase
 
 
 def accept_change(
@@ -218,7 +217,7 @@ def accept_change(
     thread_id: str,
     kind: OrderEventKind,
     fields: Mapping[str, Any],
-) -> tuple[None, PostCommit]:
+) -> None:
     """Accept a seller's quote (PLACE_ORDER) or amendment (ACCEPT_AMENDMENT) that the purchase did not cover.
 
     An approver may, except for their own purchase. The requester may if the new total needs no approval. *fields* are
@@ -303,9 +302,7 @@ def _build_customer(company: CompanyRow, email: str, request: PurchaseRequest) -
     return {name: value for name, value in customer.items() if value}
 
 
-def _send_orders(
-    tx: Transaction, context: NodeContext, company: CompanyRow, purchase: PurchaseRow
-) -> tuple[PurchaseRow, PostCommit]:
+def _send_orders(tx: Transaction, context: NodeContext, company: CompanyRow, purchase: PurchaseRow) -> PurchaseRow:
     purchase = replace(purchase, status=PurchaseStatus.ORDERED, decided_at_ms=context.env.now_ms())
     request, access_token = load_request(purchase), get_access_token(context, purchase)
     if not access_token:
@@ -313,7 +310,7 @@ def _send_orders(
     tx.table(CompanyTable).save_purchase(purchase)
     tx.buyer_accounts.add_checkout(company.account_id, purchase.cart_id, purchase.decided_at_ms)
     order_notifications.save_access_token(tx, context, purchase.cart_id, access_token)
-    _is_new, post_commit = checkout.check_out(
+    checkout.check_out(
         tx,
         context,
         access_token,
@@ -323,7 +320,7 @@ def _send_orders(
         verified_email=purchase.requester,
         company=company,
     )
-    return purchase, post_commit
+    return purchase
 
 
 def _request_approval(tx: Transaction, context: NodeContext, access: CompanyAccess, purchase: PurchaseRow) -> None:

@@ -8,7 +8,6 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import registration, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow
 from coopnode.modules.trade_accounts import accounts, operations
@@ -21,7 +20,7 @@ from coopnode.storage import Transaction
 
 def apply_to_sellers(
     tx: Transaction, context: NodeContext, user_id: int, sellers: Sequence[str], text: str = ""
-) -> tuple[None, PostCommit]:
+) -> None:
     """Apply for trade accounts with the billing data of an administrator's company. Raises NodeError."""
     access, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
     company = access.company
@@ -32,7 +31,6 @@ def apply_to_sellers(
         **{name: value for name in ("phone", "vat_id", "peppol") if (value := getattr(company, name))},
     }
     operations.apply_to_sellers(mailbox, sellers, details, text, load_credentials(context, company))
-    return None, mailbox.post_commit
 
 
 def list_supplier_ids(tx: Transaction, company: CompanyRow) -> list[bytes]:
@@ -49,7 +47,7 @@ def announce_home(mailbox: MessageBox, company: CompanyRow, sellers: Iterable[by
             accounts.announce_move(mailbox, seller, credentials)
 
 
-def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str) -> tuple[None, PostCommit]:
+def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str) -> None:
     """As an administrator, let the trade accounts follow to the member whose hex ID is *site*. Raises NodeError."""
     company, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company, MessageBox(tx, context)
     rows = [row for row in _list_own_accounts(mailbox, company) if site and row.candidate.hex() == site]
@@ -57,7 +55,6 @@ def confirm_move(tx: Transaction, context: NodeContext, user_id: int, site: str)
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
     for row in rows:
         accounts.send_instruction(mailbox, row, TradeMessageType.CONFIRM, candidate=row.candidate)
-    return None, mailbox.post_commit
 
 
 def _list_own_accounts(mailbox: MessageBox, company: CompanyRow) -> list[TradeAccountRow]:

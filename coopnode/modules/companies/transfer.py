@@ -25,7 +25,6 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import company_keys, purchases, registration, spend, suppliers, users
 from coopnode.modules.companies.company_users import release_user
 from coopnode.modules.companies.notifications import notify_administrators
@@ -176,7 +175,7 @@ def report_export(tx: Transaction, context: NodeContext, user_id: int) -> None:
     notify_administrators(tx, context, access.company.account_id, subject, text)
 
 
-def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> tuple[None, PostCommit]:
+def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> None:
     """Replace the transfer key, so that suppliers refuse all earlier exports and open moves. Raises NodeError."""
     access, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
     sequence = max(access.company.home_sequence + 1, context.env.now_ms())
@@ -187,7 +186,6 @@ def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> tuple[No
         "{email} has revoked all earlier exports. Export the account again to have a backup:", email=access.user.email
     )
     notify_administrators(tx, context, company.account_id, Message("Your company's key was replaced"), text)
-    return None, mailbox.post_commit
 
 
 def encrypt_archive(env: Environment, data: bytes, passphrase: str) -> bytes:
@@ -249,9 +247,7 @@ def _is_within_limits(archive: CompanyArchive) -> bool:
     )
 
 
-def import_company(
-    tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive
-) -> tuple[CompanyRow, PostCommit]:
+def import_company(tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive) -> CompanyRow:
     """Make this node a company's home, with the user as an administrator. Its other users are invited again.
 
     Its trade accounts follow once the previous home or each seller confirms.
@@ -283,15 +279,15 @@ def import_company(
         raise InvalidInputError(
             "This site has no room for more imported invoices. Export without them, or choose another site."
         )
-    return company, mailbox.post_commit
+    return company
 
 
-def close_company(tx: Transaction, context: NodeContext, user_id: int) -> tuple[None, PostCommit]:
+def close_company(tx: Transaction, context: NodeContext, user_id: int) -> None:
     """Delete an administrator's company from this node. Raises NodeError."""
-    return None, delete_company(tx, context, users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company)
+    delete_company(tx, context, users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company)
 
 
-def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -> PostCommit:
+def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -> None:
     """Delete a company from this node. Its users keep their personal accounts. Raises NodeError.
 
     Placed orders continue under their links as guest orders, and are deleted when those would be. Quotes are canceled,
@@ -317,7 +313,6 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
         tx.orders.delete_price_limit(row.thread_id)
         tx.orders.revoke_guest_access(row.thread_id)
     tx.notifications.delete_orphaned_tokens()
-    return mailbox.post_commit
 
 
 def _choose_transfer_seed(context: NodeContext, company: CompanyRow, archive: CompanyArchive) -> bytes | None:

@@ -17,7 +17,6 @@ from msgspec import structs
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.diff import ImportDiff
 from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
@@ -121,7 +120,7 @@ def plan_feed_run(
 
 def apply_feed_plan(
     tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
-) -> PostCommit:
+) -> None:
     """Publish the records that a feed imported. The removed ones are deleted or marked sold out, as configured."""
     if tx.table(FeedTable).get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
@@ -136,8 +135,7 @@ def apply_feed_plan(
         feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
     tx.pending_edits.add_to_draft(list(_removal_records(context, feed, plan.removed)))
     tx.pending_edits.add_to_draft([(LISTING, key, WITHDRAWAL) for key in plan.paused])
-    _, post_commit = import_operations.finish_import(tx, context, FinishImport())
-    return post_commit
+    import_operations.finish_import(tx, context, FinishImport())
 
 
 def _get_doubt_id(doubt: Message) -> str:

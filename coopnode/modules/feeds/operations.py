@@ -8,7 +8,6 @@ from msgspec.structs import asdict
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.modules.feeds import credentials, models, webhooks
@@ -36,7 +35,7 @@ MAX_FEEDS = 50
 """The maximum number of feeds on one node."""
 
 
-def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[FeedView, PostCommit]:
+def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> FeedView:
     """Add an inventory feed, or update an existing one."""
     name, source, url_query = request.name, request.source, ""
     if source.startswith(("http://", "https://")):
@@ -70,7 +69,7 @@ def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> tuple[F
         ciphertext = existing.secret  # keep the stored credentials if none were entered
     row = FeedRow(name, config.to_json(), ciphertext)
     tx.table(FeedTable).save(row)
-    return _build_feed_view(tx, row), PostCommit()
+    return _build_feed_view(tx, row)
 
 
 def list_feeds(tx: Transaction, context: NodeContext, request: ListFeeds) -> FeedList:
@@ -98,19 +97,19 @@ def get_feed_webhook(tx: Transaction, context: NodeContext, request: GetFeedWebh
     return FeedWebhook(request.name, url, secret)
 
 
-def pause_feed(tx: Transaction, context: NodeContext, request: PauseFeed) -> tuple[FeedView, PostCommit]:
+def pause_feed(tx: Transaction, context: NodeContext, request: PauseFeed) -> FeedView:
     """Pause or resume a feed."""
     row = replace(require_feed(tx, request.name), paused=request.paused, next_run_ms=0)
     tx.table(FeedTable).save(row)
-    return _build_feed_view(tx, row), PostCommit()
+    return _build_feed_view(tx, row)
 
 
-def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> tuple[FeedView, PostCommit]:
+def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> FeedView:
     """Remove a feed. Its listings remain as if they had been added manually."""
     feed = _build_feed_view(tx, require_feed(tx, request.name))
     tx.table(FeedTable).delete(request.name)
     tx.meta.set(models.CONFIRMED_DOUBTS_PREFIX + request.name, None)
-    return feed, PostCommit()
+    return feed
 
 
 def build_sale_view(sale: FeedSaleRow) -> FeedSaleView:

@@ -291,7 +291,7 @@ class FeedScheduler:
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)
             )
             if plan.can_publish:
-                await self._host.run_action(lambda tx: (None, apply_feed_plan(tx, context, config, fetched, plan)))
+                await self._host.run_action(lambda tx: apply_feed_plan(tx, context, config, fetched, plan))
             else:
                 await self._clear_draft()
             return replace(plan, run=structs.replace(plan.run, foreign_records=foreign_count))
@@ -322,7 +322,7 @@ class FeedScheduler:
         await self._host.write(lambda tx: tx.pending_edits.begin_draft())
 
     async def _add_to_draft(self, request: AddImportRows) -> None:
-        await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request)[0])
+        await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request))
 
 
 def _describe_failure(name: str, error: Exception) -> Message:

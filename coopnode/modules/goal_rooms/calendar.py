@@ -17,7 +17,6 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.ical import build_event, render_calendar, to_datetime
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation
 from coopnode.governance import calendar
 from coopnode.governance.views import GovernanceView
@@ -60,7 +59,7 @@ def render_room_calendar(tx: Transaction, context: NodeContext, room: str, seat:
     return render_calendar("room", events, loaded.room.title)
 
 
-def get_calendar_url(tx: Transaction, context: NodeContext, request: GetCalendarUrl) -> tuple[CalendarUrl, PostCommit]:
+def get_calendar_url(tx: Transaction, context: NodeContext, request: GetCalendarUrl) -> CalendarUrl:
     """Return the member's secret calendar URL, creating or replacing it if necessary."""
     token = "" if request.reset else _load_token(tx, context)
     if not token:
@@ -70,7 +69,7 @@ def get_calendar_url(tx: Transaction, context: NodeContext, request: GetCalendar
             keystore.encrypt_secret(context.keys, token.encode(), _ENCRYPTION_CONTEXT, context.env.random_bytes),
         )
     path = f"/calendar/{token}.ics"
-    return CalendarUrl(path, get_seller_info(tx, context).url.rstrip("/") + path), PostCommit()
+    return CalendarUrl(path, get_seller_info(tx, context).url.rstrip("/") + path)
 
 
 def get_calendar_path(tx: Transaction, context: NodeContext) -> str:

@@ -12,7 +12,6 @@ import unicodedata
 
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.actions import RoomActor
@@ -60,7 +59,7 @@ def check_file(name: str, content: bytes) -> str:
     return f"{stem.encode()[: MAX_NAME_BYTES - 10].decode(errors='ignore')}.{extension}"
 
 
-def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) -> tuple[RoomReference, PostCommit]:
+def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) -> RoomReference:
     """Encrypt a file and add it to a room. Raises InvalidInputError."""
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
     name, secret = check_file(request.name, request.content), context.env.random_bytes(encryption.KEY_BYTES)
@@ -76,7 +75,7 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
     actor = RoomActor(mailbox, loaded.room, make_party_id(context.member_id, request.seat))
     change = actor.add_item(FILE, {"name": name, "size": len(request.content), "secret": secret, "parts": part_ids})
     service.append_entry(mailbox, loaded, change, seat=request.seat)
-    return RoomReference(loaded.room_id.hex()), mailbox.post_commit
+    return RoomReference(loaded.room_id.hex())
 
 
 def get_file(tx: Transaction, context: NodeContext, request: GetRoomFile) -> RoomFile:

@@ -17,7 +17,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import files, guest_links, guests, operations, parsing, service, testimonial_operations
 from coopnode.modules.goal_rooms.action_registry import ROOM_ACTIONS
 from coopnode.modules.goal_rooms.rpc_schemas import (
@@ -99,7 +98,7 @@ def list_member_choices(catalog: CatalogReader, *excluded: str) -> Sequence[tupl
 
 def perform_form_action(
     tx: Transaction, context: NodeContext, room: str, form: Form, seat: int = MEMBER_SEAT
-) -> tuple[object, PostCommit]:
+) -> object:
     """Perform the `action` of a submitted goal room form on behalf of the member or a guest."""
     action, key = form.get("action", ""), form.get("key", "")
     if action == "invite":
@@ -116,7 +115,7 @@ def perform_form_action(
     if action == "set_email" and seat != MEMBER_SEAT:
         row = next(row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(room)) if row.seat == seat)
         guests.set_guest_email(tx, context, row, form.get("email", ""))
-        return None, PostCommit()
+        return None
     return operations.perform_room_action(tx, context, PerformRoomAction(room, action, parse_action_fields(form), seat))
 
 

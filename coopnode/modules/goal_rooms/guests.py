@@ -13,7 +13,6 @@ from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.moderation import reports
 from coopnode.modules.companies.company_users import leave_companies
@@ -82,7 +81,7 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
     return guests
 
 
-def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestLink) -> tuple[GuestLink, PostCommit]:
+def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestLink) -> GuestLink:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
     guest = _find_guest(tx, context, request.room, request.guest)
     room_id = bytes.fromhex(guest.room)
@@ -90,28 +89,23 @@ def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestL
     mailbox = MessageBox(tx, context)
     if guest.email:
         notifications.queue_notifications(mailbox, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
-    return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name), mailbox.post_commit
+    return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
 
-def erase_room_guest(
-    tx: Transaction, context: NodeContext, request: EraseRoomGuest
-) -> tuple[ErasedGuestData, PostCommit]:
+def erase_room_guest(tx: Transaction, context: NodeContext, request: EraseRoomGuest) -> ErasedGuestData:
     """Erase one guest of a room; see `erasure.erase_guest`. Raises NotFoundError or InvalidInputError."""
     hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
     erasure.erase_guest(mailbox, bytes.fromhex(hosted.room), hosted.seat)
-    return ErasedGuestData(checkouts=0, rooms=1, reports=0), mailbox.post_commit
+    return ErasedGuestData(checkouts=0, rooms=1, reports=0)
 
 
-def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> tuple[None, PostCommit]:
+def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> None:
     """Erase the guest who owns a private link. Raises NotFoundError."""
     mailbox, guest = MessageBox(tx, context), guest_links.require_guest_by_token(tx, token)
     erasure.erase_guest(mailbox, guest.room_id, guest.seat)
-    return None, mailbox.post_commit
 
 
-def erase_guest_by_email(
-    tx: Transaction, context: NodeContext, request: EraseGuestData
-) -> tuple[ErasedGuestData, PostCommit]:
+def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGuestData) -> ErasedGuestData:
     """Erase the account, checkouts, rooms and reports with this address. Raises NotFoundError if none."""
     email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
     checkouts = [
@@ -135,7 +129,7 @@ def erase_guest_by_email(
         erasure.erase_guest(mailbox, guest.room_id, guest.seat)
     for report_id in report_ids:
         reports.erase_report(tx, report_id)
-    return ErasedGuestData(len(checkouts), len(room_guests), len(report_ids)), mailbox.post_commit
+    return ErasedGuestData(len(checkouts), len(room_guests), len(report_ids))
 
 
 def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str) -> None:

@@ -120,10 +120,7 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     elif is_guest and offer.delivery is not None:
         raise InvalidInputError("This offer needs a shipping address.")
     drafts = [checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer)]
-    _, post_commit = checkout.check_out(
-        tx, context, token, drafts, customer, {}, seat=GUEST_SEAT if is_guest else MEMBER_SEAT
-    )
-    actor.mailbox.post_commit.merge(post_commit)
+    checkout.check_out(tx, context, token, drafts, customer, {}, seat=GUEST_SEAT if is_guest else MEMBER_SEAT)
     return []
 
 

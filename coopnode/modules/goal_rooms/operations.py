@@ -14,7 +14,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import (
     action_registry,
@@ -68,14 +67,14 @@ def get_room(tx: Transaction, context: NodeContext, request: GetRoom) -> RoomRes
     return build_room_response(tx, context, loaded, request.seat, is_complete=request.is_complete)
 
 
-def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen) -> tuple[RoomReference, PostCommit]:
+def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen) -> RoomReference:
     """Mark a room as viewed, so that new changes trigger notifications again."""
     loaded = service.resolve_room(tx, context, request.room, request.seat)
     tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(request.seat))
-    return RoomReference(loaded.room_id.hex()), PostCommit()
+    return RoomReference(loaded.room_id.hex())
 
 
-def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> tuple[RoomInvitation, PostCommit]:
+def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> RoomInvitation:
     """Create a goal room, invite the sellers, propose the goal and add the template's plan."""
     context.require_member()
     mailbox, seat, prospect = MessageBox(tx, context), request.seat, " ".join(request.prospect.split())
@@ -101,7 +100,7 @@ def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> t
         actor = RoomActor(mailbox, loaded.room, messages.make_party_id(context.member_id, seat))
         loaded = service.append_entry(mailbox, loaded, *_build_plan(actor, request.template), seat=seat)
     view = build_room_response(tx, context, loaded, seat)
-    return RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat), mailbox.post_commit
+    return RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat)
 
 
 def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
@@ -131,28 +130,24 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     ]
 
 
-def perform_room_action(
-    tx: Transaction, context: NodeContext, request: PerformRoomAction
-) -> tuple[RoomActionResponse, PostCommit]:
+def perform_room_action(tx: Transaction, context: NodeContext, request: PerformRoomAction) -> RoomActionResponse:
     """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
     loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, request.seat)
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
     view = build_room_response(tx, context, loaded, request.seat)
-    return RoomActionResponse(**structs.asdict(view), key=key), mailbox.post_commit
+    return RoomActionResponse(**structs.asdict(view), key=key)
 
 
-def invite_participant(
-    tx: Transaction, context: NodeContext, request: InviteToRoom
-) -> tuple[RoomInvitation, PostCommit]:
+def invite_participant(tx: Transaction, context: NodeContext, request: InviteToRoom) -> RoomInvitation:
     """Invite a member or guest to a goal room. For a guest, also return their access token and number in the room."""
     mailbox = MessageBox(tx, context)
     loaded, token, seat = _invite(mailbox, service.resolve_room(tx, context, request.room, request.seat), request)
     view = build_room_response(tx, context, loaded, request.seat)
-    return RoomInvitation(**structs.asdict(view), access_token=token, seat=seat), mailbox.post_commit
+    return RoomInvitation(**structs.asdict(view), access_token=token, seat=seat)
 
 
-def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> tuple[RoomReference, PostCommit]:
+def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> RoomReference:
     """Delete this node's copy of a closed or left room. Other nodes keep theirs."""
     loaded = service.resolve_room(tx, context, request.room)
     if (
@@ -176,24 +171,24 @@ def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> t
     for guest in tx.table(GoalRoomTable).list_guests(loaded.room_id):
         tx.email_subscriptions.delete(guest_links.get_subscription_id(loaded.room_id, guest.seat))
     tx.table(GoalRoomTable).delete_room(loaded.room_id)
-    return RoomReference(loaded.room_id.hex()), PostCommit()
+    return RoomReference(loaded.room_id.hex())
 
 
 def create_guest_room(
     tx: Transaction, context: NodeContext, request: OpenRoomRequest, site_url: str = ""
-) -> tuple[OpenRoomResponse, PostCommit]:
+) -> OpenRoomResponse:
     """Create a room for a guest buyer and return it with their private link. Raises InvalidInputError or NodeError."""
     if not request.name.strip():
         raise InvalidInputError("Enter your name.")
     seat = MEMBER_SEAT + 1
-    view, post_commit = create_room(
+    view = create_room(
         tx,
         context,
         CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat, template=request.template),
     )
     token = guests.register_guest(tx, context, bytes.fromhex(view.room), seat, request.email)
     fields = {name: getattr(view, name) for name in RoomResponse.__struct_fields__}
-    return OpenRoomResponse(**fields, access_token=token, url=f"{site_url}/room/{token}"), post_commit
+    return OpenRoomResponse(**fields, access_token=token, url=f"{site_url}/room/{token}")
 
 
 # Helpers

@@ -17,7 +17,6 @@ from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import forms as goal_room_forms
 from coopnode.modules.goal_rooms import guest_links, guests, service
 from coopnode.modules.goal_rooms import operations as room_operations
@@ -134,7 +133,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         csrf.check_origin(request, node.context.config.public_url)
         guest, form = await require_guest(request), await read_form(request)
 
-        def perform(tx: Transaction) -> tuple[object, PostCommit]:
+        def perform(tx: Transaction) -> object:
             return goal_room_forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
 
         try:

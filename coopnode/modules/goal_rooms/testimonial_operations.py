@@ -19,7 +19,6 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core import own_records, rpc
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import service, testimonials
 from coopnode.modules.goal_rooms.rpc_schemas import (
     HiddenTestimonial,
@@ -52,9 +51,7 @@ _MAX_GOAL_BYTES = 500
 # Buyer
 
 
-def write_testimonial(
-    tx: Transaction, context: NodeContext, request: WriteTestimonial
-) -> tuple[WrittenTestimonial, PostCommit]:
+def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTestimonial) -> WrittenTestimonial:
     """Sign a testimonial as the buyer and give it to the participant it is about.
 
     It includes the text, result and metrics of the room's closed goal.
@@ -92,7 +89,7 @@ def write_testimonial(
     change = {"type": ChangeKind.TESTIMONIAL, "party": subject.party, "testimonial": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return WrittenTestimonial(loaded.room_id.hex(), subject.name, view), mailbox.post_commit
+    return WrittenTestimonial(loaded.room_id.hex(), subject.name, view)
 
 
 class TestimonialCandidate(NamedTuple):
@@ -221,9 +218,7 @@ def list_testimonials(tx: Transaction, context: NodeContext, request: ListTestim
     return MemberTestimonials(catalog.get_member_name(member_id), listed)
 
 
-def publish_testimonial(
-    tx: Transaction, context: NodeContext, request: PublishTestimonial
-) -> tuple[PublishedTestimonial, PostCommit]:
+def publish_testimonial(tx: Transaction, context: NodeContext, request: PublishTestimonial) -> PublishedTestimonial:
     """Publish a testimonial, replacing any published one by the same buyer for the same goal."""
     key, room = request.key, request.room
     room_id = service.resolve_room(tx, context, room).room_id.hex() if room.strip() else ""
@@ -258,14 +253,12 @@ def publish_testimonial(
         raise InvalidInputError(
             "You can publish at most {limit} testimonials. Hide one first.", limit=testimonials.MAX_TESTIMONIALS
         )
-    post_commit = own_records.publish_records(tx, context, rows)
+    own_records.publish_records(tx, context, rows)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return PublishedTestimonial(publication_status.get_publication_status(tx, context), view), post_commit
+    return PublishedTestimonial(publication_status.get_publication_status(tx, context), view)
 
 
-def hide_testimonial(
-    tx: Transaction, context: NodeContext, request: HideTestimonial
-) -> tuple[HiddenTestimonial, PostCommit]:
+def hide_testimonial(tx: Transaction, context: NodeContext, request: HideTestimonial) -> HiddenTestimonial:
     """Unpublish a testimonial. It remains in its room."""
     query = request.key.strip().lower().encode()
     matches = [
@@ -278,8 +271,8 @@ def hide_testimonial(
             "'{key}' does not match exactly one published testimonial. See `coopnode testimonial list`.",
             key=request.key,
         )
-    post_commit = own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
-    return HiddenTestimonial(publication_status.get_publication_status(tx, context), matches[0].decode()), post_commit
+    own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
+    return HiddenTestimonial(publication_status.get_publication_status(tx, context), matches[0].decode())
 
 
 def list_received_testimonials(

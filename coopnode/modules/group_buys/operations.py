@@ -13,7 +13,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.money import parse_price_input
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.group_buys import labels, participation, queries, service
 from coopnode.modules.group_buys.queries import GroupBuyEntry
@@ -53,9 +52,7 @@ _CONTACT_FIELDS = ("name", "phone")
 """The contact details that the organizer needs for pickup."""
 
 
-def create_group_buy(
-    tx: Transaction, context: NodeContext, request: CreateGroupBuy
-) -> tuple[CreatedGroupBuy, PostCommit]:
+def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroupBuy) -> CreatedGroupBuy:
     """Start a group buy for some of another member's listings."""
     context.require_member()
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
@@ -100,7 +97,7 @@ def create_group_buy(
         raise InvalidInputError("This group buy is too large. Choose fewer products or shorten the texts.")
     queries.publish_group_buy(mailbox, key, group_buy)
     view = _build_view(mailbox, GroupBuyEntry(context.member_id, key, group_buy), catalog)
-    return CreatedGroupBuy(get_publication_status(tx, context), view), mailbox.post_commit
+    return CreatedGroupBuy(get_publication_status(tx, context), view)
 
 
 def list_group_buys(tx: Transaction, context: NodeContext, request: ListGroupBuys) -> GroupBuyList:
@@ -134,7 +131,7 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -
     return view
 
 
-def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy) -> tuple[GroupBuyView, PostCommit]:
+def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy) -> GroupBuyView:
     """Commit to a share of a group buy, or change it."""
     context.require_member()
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
@@ -143,20 +140,20 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy)
     if entry.organizer == context.member_id:
         seller_automation.require_synced(context)
     participation.set_share(mailbox, entry, request.pieces, contact)
-    return _reload_view(mailbox, entry), mailbox.post_commit
+    return _reload_view(mailbox, entry)
 
 
-def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBuy) -> tuple[GroupBuyView, PostCommit]:
+def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBuy) -> GroupBuyView:
     """Withdraw this member's order from a group buy, if its terms allow that."""
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy, include_inactive=True)
     share = participation.find_own_share(tx, entry)
     if share is None or entry.organizer == context.member_id:
         raise NotFoundError("You have no share in this group buy.")
     order_operations.send_order_event(mailbox, share.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
-    return _build_view(mailbox, entry, CatalogReader(tx, context)), mailbox.post_commit
+    return _build_view(mailbox, entry, CatalogReader(tx, context))
 
 
-def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBuy) -> tuple[GroupBuyView, PostCommit]:
+def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBuy) -> GroupBuyView:
     """Close one of this member's group buys early and order the goods."""
     mailbox, entry = MessageBox(tx, context), _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN)
     if missing := min(row.missing_pieces for row in entry.group_buy.products):  # closing would cancel it
@@ -165,15 +162,15 @@ def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBu
             missing_pieces=missing,
         )
     service.close_and_purchase(mailbox, entry.key, entry.group_buy)
-    return _reload_view(mailbox, entry), mailbox.post_commit
+    return _reload_view(mailbox, entry)
 
 
-def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroupBuy) -> tuple[GroupBuyView, PostCommit]:
+def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroupBuy) -> GroupBuyView:
     """Cancel one of this member's group buys before the goods are bought."""
     mailbox = MessageBox(tx, context)
     entry = _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
     service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "by_organizer")
-    return _reload_view(mailbox, entry), mailbox.post_commit
+    return _reload_view(mailbox, entry)
 
 
 def _require_organized(tx: Transaction, context: NodeContext, text: str, *statuses: GroupBuyStatus) -> GroupBuyEntry:

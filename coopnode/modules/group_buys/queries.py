@@ -110,9 +110,7 @@ def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, Grou
 def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
     """Publish the state of one of this member's group buys to all members; None deletes it."""
     value = None if group_buy is None else group_buy.to_record()
-    mailbox.post_commit.merge(
-        own_records.publish_records(mailbox.tx, mailbox.context, [(records.GROUP_BUY, key.encode(), value)])
-    )
+    own_records.publish_records(mailbox.tx, mailbox.context, [(records.GROUP_BUY, key.encode(), value)])
 
 
 def list_known_group_buys(

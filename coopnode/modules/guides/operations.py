@@ -19,7 +19,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import ENGLISH
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import guide_markup, office_records, offices
 from coopnode.modules.guides.rpc_schemas import (
@@ -127,7 +126,7 @@ def get_guide(tx: Transaction, context: NodeContext, request: GetGuide) -> Guide
     return load_guide(tx, context, catalog, request.name, request.language, request.version, include_private=True)
 
 
-def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> tuple[SavedGuide, PostCommit]:
+def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> SavedGuide:
     """Create a guide or add a version to it. Fails if `base_version_ms` is set and is not the current version."""
     _require_editor(tx, context)
     title, text, note = request.title.strip(), request.text.strip(), request.note.strip()
@@ -150,13 +149,13 @@ def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> tuple
             code="edit_conflict",
         )
     fields = {"title": title, "text": text} | ({"note": note} if note else {})
-    post_commit = office_records.publish_office_records(
+    office_records.publish_office_records(
         tx, context, [(HANDBOOK if request.members_only else GUIDE, subject, fields)], latest_ms
     )
-    return SavedGuide(publication_status.get_publication_status(tx, context), slug, language_code), post_commit
+    return SavedGuide(publication_status.get_publication_status(tx, context), slug, language_code)
 
 
-def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) -> tuple[PublishResult, PostCommit]:
+def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) -> PublishResult:
     """Remove a guide in one or all languages. Recreating it restores its version history."""
     _require_editor(tx, context)
     rows, latest_ms = [], 0
@@ -170,8 +169,8 @@ def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) ->
                     rows.append((collection, subject, {"title": versions[0].fields["title"]}))
     if not rows:
         raise NotFoundError("This guide does not exist.")
-    post_commit = office_records.publish_office_records(tx, context, rows, latest_ms)
-    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+    office_records.publish_office_records(tx, context, rows, latest_ms)
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
 # Helpers

@@ -10,7 +10,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
 from coopnode.protocol.catalog import records
@@ -28,9 +27,7 @@ from coopnode.storage import Transaction
 _KEY_PREFIX = b"pickup-route/"
 
 
-def set_pickup_route(
-    tx: Transaction, context: NodeContext, request: SetPickupRoute
-) -> tuple[PublishResult, PostCommit]:
+def set_pickup_route(tx: Transaction, context: NodeContext, request: SetPickupRoute) -> PublishResult:
     """Create or replace the terms of a pickup route."""
     name = " ".join(request.name.split())
     if not name:
@@ -39,19 +36,17 @@ def set_pickup_route(
     if profile is None or "place" not in records.decode_record(PROFILE, PROFILE_KEY, profile):
         raise InvalidInputError("Set the location in your profile first. Pickup routes start there.")
     record = omit_empty({**asdict(request), "kind": PICKUP_ROUTE_KIND, "name": name})
-    post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), record)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, _make_key(name), record)])
+    return PublishResult(get_publication_status(tx, context))
 
 
-def remove_pickup_route(
-    tx: Transaction, context: NodeContext, request: RemovePickupRoute
-) -> tuple[PublishResult, PostCommit]:
+def remove_pickup_route(tx: Transaction, context: NodeContext, request: RemovePickupRoute) -> PublishResult:
     """Stop offering a pickup route."""
     key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("There is no pickup route named '{name}'.", name=truncate_input(request.name))
-    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPickupRoutes) -> PickupRouteList:

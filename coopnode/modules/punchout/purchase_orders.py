@@ -17,7 +17,6 @@ import msgspec
 from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import company_keys, purchases, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseStatus
 from coopnode.modules.punchout import carts
@@ -40,7 +39,7 @@ _COUNT_UNITS = frozenset({"", EACH, "C62", "H87", "PCE"})
 
 def receive_order(
     tx: Transaction, context: NodeContext, company: CompanyRow, order: PurchaseOrder, place: Mapping[str, Any]
-) -> tuple[str, PostCommit]:
+) -> str:
     """Order, cancel or do nothing, and return a sentence that says which.
 
     *place* has the quote request's `place` field, if the destination's coordinates are known.
@@ -49,7 +48,7 @@ def receive_order(
     cart_id = checkout.hash_access_token(access_token)
     known = None if order.envelope.is_test else tx.table(PunchOutTable).get_order(cart_id)
     if order.kind == "delete":
-        return ("There is no such order.", PostCommit()) if known is None else _cancel(MessageBox(tx, context), cart_id)
+        return "There is no such order." if known is None else _cancel(MessageBox(tx, context), cart_id)
     if known is not None:
         stored = load_order(known)
         if stored.envelope.payload_id != order.envelope.payload_id and not _list_live_orders(tx, cart_id):
@@ -62,7 +61,7 @@ def receive_order(
                 f"Order {order.order_id} has already been sent to the sellers with other content, and stays as it was. "
                 "Cancel it and send a new order with another orderID.",
             )
-        return "This order had already been received. Nothing was ordered again.", PostCommit()
+        return "This order had already been received. Nothing was ordered again."
     if any(
         row.purchase_order_number == order.order_id and not row.encrypted_token
         for row in tx.table(CompanyTable).list_purchases(company.account_id, PurchaseStatus.ORDERED)
@@ -91,10 +90,10 @@ def receive_order(
         purchases.check_request(
             tx, context, users.require_access(tx, user_id, CompanyRole.REQUESTER), request, needs_cost_center=False
         )
-        return "The order is valid. Nothing was ordered, because deploymentMode is test.", PostCommit()
+        return "The order is valid. Nothing was ordered, because deploymentMode is test."
     tx.table(PunchOutTable).add_order(PunchOutOrderRow(cart_id, company.account_id, msgspec.json.encode(order)))
-    purchase, post_commit = purchases.submit_purchase(tx, context, user_id, access_token, request, is_approved=True)
-    return f"Sent to {len(estimates)} seller(s) as purchase {purchase.number}.", post_commit
+    purchase = purchases.submit_purchase(tx, context, user_id, access_token, request, is_approved=True)
+    return f"Sent to {len(estimates)} seller(s) as purchase {purchase.number}."
 
 
 def load_order(row: PunchOutOrderRow) -> PurchaseOrder:
@@ -186,10 +185,10 @@ def _list_live_orders(tx: Transaction, cart_id: bytes) -> list[OrderRow]:
     return [row for row in tx.orders.list_by_cart(cart_id) if row.status not in purchases.UNSOLD_STATUSES]
 
 
-def _cancel(mailbox: MessageBox, cart_id: bytes) -> tuple[str, PostCommit]:
+def _cancel(mailbox: MessageBox, cart_id: bytes) -> str:
     rows = _list_live_orders(mailbox.tx, cart_id)
     if any(order_operations.load_order(mailbox, row.thread_id).shipments for row in rows):
         raise PunchOutError(409, "Goods have already shipped, so nothing was canceled. Use the order's page instead.")
     for row in rows:
         order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
-    return "The order is canceled.", mailbox.post_commit
+    return "The order is canceled."

@@ -9,7 +9,6 @@ import msgspec
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases, users
 from coopnode.modules.companies.purchases import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
@@ -31,21 +30,20 @@ RFQS_PATH = f"{users.COMPANY_PATH}/rfqs"
 
 def send_rfq(
     tx: Transaction, context: NodeContext, user_id: int, request: SendRfq, sellers: list[bytes], site_id: int
-) -> tuple[bytes, PostCommit]:
+) -> bytes:
     """Send an RFQ for delivery to one of the company's sites, and return its ID. Raises NodeError."""
     access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
     company, email = access.company, access.user.email
     address = msgspec.to_builtins(purchases.get_site(tx, company.account_id, site_id))
     customer = {"name": company.name, "email": email, "shipping_address": address, "vat_id": company.vat_id}
     customer = {name: value for name, value in customer.items() if value}
-    return requests.send_rfq(mailbox, request, sellers, customer, company, email), mailbox.post_commit
+    return requests.send_rfq(mailbox, request, sellers, customer, company, email)
 
 
-def close_rfq(tx: Transaction, context: NodeContext, user_id: int, reference: str) -> tuple[None, PostCommit]:
+def close_rfq(tx: Transaction, context: NodeContext, user_id: int, reference: str) -> None:
     """Close an RFQ. Purchases that were made from it continue. Raises NodeError."""
     access, mailbox = users.require_access(tx, user_id, CompanyRole.REQUESTER), MessageBox(tx, context)
     requests.close_rfq(mailbox, access.company.account_id, reference)
-    return None, mailbox.post_commit
 
 
 def accept_quote(
@@ -56,7 +54,7 @@ def accept_quote(
     quote_id: str,
     cost_center: str = "",
     purchase_order_number: str = "",
-) -> tuple[PurchaseRow, PostCommit]:
+) -> PurchaseRow:
     """Order the quote that the user has seen, or ask for approval. A second call returns the same purchase.
 
     Raises NodeError, with status 409 if the seller has replaced the quote or it has expired.
@@ -68,7 +66,7 @@ def accept_quote(
         raise NodeError("This quote has changed or expired. Nothing was ordered.", status=409, code="quote_changed")
     thread_id = bytes.fromhex(answer.order)
     if (existing := find_purchase(tx, thread_id)) is not None:
-        return existing, PostCommit()
+        return existing
     sent, quote = tx.offers.get_rfq(thread_id), order_operations.load_order(mailbox, thread_id).quote
     if sent is None or quote is None:
         raise NotFoundError("Order not found.")
@@ -83,11 +81,9 @@ def accept_quote(
         purchase_order_number,
         request_fields={"language": get_locale()},
     )
-    purchase, post_commit = purchases.submit_purchase(
-        tx, context, user_id, checkout.generate_access_token(context.env), request
-    )
+    purchase = purchases.submit_purchase(tx, context, user_id, checkout.generate_access_token(context.env), request)
     tx.offers.save_rfq(replace(sent, purchase_id=purchase.cart_id))
-    return purchase, post_commit
+    return purchase
 
 
 def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:

@@ -7,7 +7,6 @@ import msgspec
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import parse_price_input, parse_quantity_input, parse_tax_rate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.rfqs import requests
 from coopnode.modules.rfqs.requests import MEMBER_ACCOUNT
@@ -37,19 +36,19 @@ from coopnode.storage.tables.orders import OrderFilter, OrderRow
 MAX_SCANNED_QUOTES = 500
 
 
-def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> tuple[RfqView, PostCommit]:
+def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> RfqView:
     """Send an RFQ in this member's name."""
     mailbox, sellers = MessageBox(tx, context), [resolve_member(tx, context, name) for name in request.members]
     customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
     rfq_id = requests.send_rfq(mailbox, request, sellers, customer)
-    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex()), mailbox.post_commit
+    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())
 
 
-def close_rfq(tx: Transaction, context: NodeContext, request: CloseRfq) -> tuple[RfqView, PostCommit]:
+def close_rfq(tx: Transaction, context: NodeContext, request: CloseRfq) -> RfqView:
     """Close one of this member's RFQs."""
     mailbox = MessageBox(tx, context)
     requests.close_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
-    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq), mailbox.post_commit
+    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
 
 
 def list_quotes(tx: Transaction, context: NodeContext, _request: ListRfqQuotes) -> RfqQuoteList:
@@ -72,7 +71,7 @@ def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderS
     return row, order
 
 
-def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> tuple[RfqView, PostCommit]:
+def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> RfqView:
     """Answer an RFQ with an offer, and withdraw any earlier one."""
     mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
     row, order = find_received(mailbox, request.order)
@@ -105,7 +104,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> tuple
         raise InvalidInputError(
             "You do not have enough stock of {skus}. Offer less, or update your stock first.", skus=", ".join(skus)
         )
-    return requests.build_view(mailbox, row.thread_id, [row]), mailbox.post_commit
+    return requests.build_view(mailbox, row.thread_id, [row])
 
 
 def _parse_line(order: OrderState, line: QuotedItemInput, currency: str) -> OfferItem:

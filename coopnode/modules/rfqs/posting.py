@@ -10,7 +10,6 @@ from coopnode.common.money import parse_money
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.rfqs import records as shopping_rfqs
 from coopnode.modules.shopping import views
@@ -23,7 +22,7 @@ from coopnode.storage import Transaction
 MAX_RFQ_DAYS = 366
 
 
-def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> tuple[PostedRfq, PostCommit]:
+def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> PostedRfq:
     """Publish a request for quotation, replacing this member's earlier one with the same title."""
     line = parse.parse_line(request.item)
     if line is None or not (line.words or line.code):
@@ -44,16 +43,16 @@ def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> tuple[Pos
     if line.quantity is not None:
         fields |= {"quantity_milli": line.quantity.milli, "unit": line.quantity.unit}
     key = shopping_rfqs.derive_rfq_key(title)
-    post_commit = own_records.publish_records(tx, context, [(RFQ, key, fields)])
-    return PostedRfq(get_publication_status(tx, context), key.decode(), title), post_commit
+    own_records.publish_records(tx, context, [(RFQ, key, fields)])
+    return PostedRfq(get_publication_status(tx, context), key.decode(), title)
 
 
-def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> tuple[PublishResult, PostCommit]:
+def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> PublishResult:
     """Withdraw a request for quotation by its key or title."""
     for key in (request.rfq.encode(), shopping_rfqs.derive_rfq_key(request.rfq)):
         if own_records.get_own_record(tx, context, RFQ, key):
-            post_commit = own_records.publish_records(tx, context, [(RFQ, key, None)])
-            return PublishResult(get_publication_status(tx, context)), post_commit
+            own_records.publish_records(tx, context, [(RFQ, key, None)])
+            return PublishResult(get_publication_status(tx, context))
     raise NotFoundError("You have no request for '{title}'.", title=request.rfq)
 
 

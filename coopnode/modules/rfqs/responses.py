@@ -15,7 +15,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.money import format_minor
 from coopnode.core import own_records, rpc
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import operations, service
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_list
 from coopnode.modules.goal_rooms.rpc_schemas import (
@@ -65,7 +64,7 @@ NOTIFICATION_SCOPE, NOTIFICATION_KIND = "rfq", "responded"
 # Responder
 
 
-def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq) -> tuple[SentRfqResponse, PostCommit]:
+def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq) -> SentRfqResponse:
     """Send a response to a member's RFQ. It replaces any earlier response to the same RFQ."""
     requester_id, kind, text = resolve_member(tx, context, request.member), request.kind, request.text
     if requester_id == context.member_id:
@@ -95,8 +94,7 @@ def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq)
         raise InvalidInputError(
             "The response could not be sent: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    sent = SentRfqResponse(id=thread_id.hex(), member=requester_id.hex(), member_name=rfq.member_name, title=rfq.title)
-    return sent, mailbox.post_commit
+    return SentRfqResponse(id=thread_id.hex(), member=requester_id.hex(), member_name=rfq.member_name, title=rfq.title)
 
 
 def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, text: str) -> PublishedRfq:
@@ -160,9 +158,7 @@ def _serialize_response(
     )
 
 
-def accept_rfq_responses(
-    tx: Transaction, context: NodeContext, request: AcceptRfqResponses
-) -> tuple[RoomResponse, PostCommit]:
+def accept_rfq_responses(tx: Transaction, context: NodeContext, request: AcceptRfqResponses) -> RoomResponse:
     """Invite the authors of the chosen responses to an RFQ into its goal room, and return the room.
 
     If the RFQ has no open room, one is created, with the RFQ's purpose as the proposed goal.
@@ -178,25 +174,25 @@ def accept_rfq_responses(
         response.responder.hex(): RoomRole.EXPERT if response.kind == RfqResponseKind.HELP else RoomRole.SELLER
         for response in chosen
     }
-    post_commit, loaded = PostCommit(), _find_rfq_room(tx, context, key)
+    loaded = _find_rfq_room(tx, context, key)
     if loaded is None:
         rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, key, context.env.now_ms())
         title = request.title.strip() or ("" if rfq is None else rfq.title)
         goal = None if rfq is None else _build_initial_goal(rfq)
         # Invite the sellers before the goal is proposed, so that they have to sign it.
         present = {member for member, role in roles.items() if role == RoomRole.SELLER}
-        created, post_commit = operations.create_room(tx, context, CreateRoom(title, sorted(present), goal, rfq=key))
+        created = operations.create_room(tx, context, CreateRoom(title, sorted(present), goal, rfq=key))
         room = created.room
     else:
         present = {member_id.hex() for member_id in get_active_members(loaded.room)}
         room = loaded.room_id.hex()
     for member, role in roles.items():
         if member not in present:
-            post_commit.merge(operations.invite_participant(tx, context, InviteToRoom(room, member, role=role))[1])
+            operations.invite_participant(tx, context, InviteToRoom(room, member, role=role))
     view = operations.get_room(tx, context, GetRoom(room))
     for response in chosen:
         tx.table(RfqResponseTable).set_room(response.thread_id, bytes.fromhex(room))
-    return view, post_commit
+    return view
 
 
 def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqResponseRow:

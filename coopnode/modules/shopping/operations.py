@@ -6,7 +6,6 @@ import json
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.shopping import models
 from coopnode.modules.shopping.match_models import LinePreference
@@ -30,9 +29,7 @@ from coopnode.storage import Transaction
 MAX_LISTS, MAX_NAME_CHARS = 200, 100
 
 
-def save_shopping_list(
-    tx: Transaction, context: NodeContext, request: SaveShoppingList
-) -> tuple[SavedListView, PostCommit]:
+def save_shopping_list(tx: Transaction, context: NodeContext, request: SaveShoppingList) -> SavedListView:
     """Save a shopping list, replacing any with the same name."""
     name = " ".join(request.name.split())
     if not 1 <= len(name) <= MAX_NAME_CHARS:
@@ -44,16 +41,14 @@ def save_shopping_list(
         raise InvalidInputError("You have reached the limit of {limit} lists. Remove one first.", limit=MAX_LISTS)
     row = ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms())
     tx.table(ShoppingTable).save_list(row)
-    return _build_list_view(row, shopping_list), PostCommit()
+    return _build_list_view(row, shopping_list)
 
 
-def remove_shopping_list(
-    tx: Transaction, context: NodeContext, request: RemoveShoppingList
-) -> tuple[RemovedShoppingList, PostCommit]:
+def remove_shopping_list(tx: Transaction, context: NodeContext, request: RemoveShoppingList) -> RemovedShoppingList:
     """Delete a saved shopping list."""
     if not tx.table(ShoppingTable).delete_list(request.name):
         raise _list_not_found(request.name)
-    return RemovedShoppingList(request.name), PostCommit()
+    return RemovedShoppingList(request.name)
 
 
 def list_shopping_lists(tx: Transaction, context: NodeContext, request: ListShoppingLists) -> SavedListCollection:
@@ -73,14 +68,14 @@ def get_shopping_list(tx: Transaction, context: NodeContext, request: GetShoppin
 
 def set_product_preference(
     tx: Transaction, context: NodeContext, request: SetProductPreference
-) -> tuple[ProductPreferenceView, PostCommit]:
+) -> ProductPreferenceView:
     """Save or clear which products to use or avoid for a shopping list item."""
     line = parse.parse_line(request.line)
     if line is None:
         raise InvalidInputError("Enter the item that this preference applies to, such as flour.")
     key, preference = models.get_line_key(line), LinePreference(frozenset(request.only), frozenset(request.exclude))
     save_preferences(tx, ShoppingList(request.line).with_preference(line, preference), [key])
-    return ProductPreferenceView(key, sorted(preference.only), sorted(preference.exclude)), PostCommit()
+    return ProductPreferenceView(key, sorted(preference.only), sorted(preference.exclude))
 
 
 def load_preferences(tx: Transaction) -> dict[str, LinePreference]:

@@ -11,7 +11,6 @@ from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.standing_orders import forms, operations
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders
 from coopnode.storage import Transaction
@@ -52,7 +51,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         """Create, edit or change a standing order."""
         cart, user = await load_cart(node, request), session.user
 
-        def save(tx: Transaction) -> tuple[object, PostCommit]:
+        def save(tx: Transaction) -> object:
             if "order" in form:
                 return operations.create_standing_order(tx, node.context, forms.parse_creation(form), user.user_id)
             if "action" in form:

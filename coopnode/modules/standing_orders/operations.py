@@ -13,7 +13,6 @@ from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import purchases, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
@@ -63,7 +62,7 @@ def list_standing_orders(
 
 def create_standing_order(
     tx: Transaction, context: NodeContext, request: CreateStandingOrder, user_id: int = 0
-) -> tuple[StandingOrderView, PostCommit]:
+) -> StandingOrderView:
     """Repeat the checkout that an order belongs to."""
     return repeat_checkout(tx, context, _find_checkout(tx, request.order, user_id), request, user_id)
 
@@ -79,16 +78,16 @@ def preview_standing_order(
 
 def repeat_checkout(
     tx: Transaction, context: NodeContext, checkout_id: bytes, request: CreateStandingOrder, user_id: int = 0
-) -> tuple[StandingOrderView, PostCommit]:
+) -> StandingOrderView:
     """Repeat one of a user's checkouts, unless it already has a standing order. Raises NodeError."""
     standing = _build(tx, context, checkout_id, request, user_id)
     if (row := tx.table(StandingOrderTable).get(standing.standing_id)) is not None:  # such as a double click
-        return views.build_view(tx, context, models.decode_standing_order(row)), PostCommit()
+        return views.build_view(tx, context, models.decode_standing_order(row))
     check_can_create(tx, standing.owner.account_id, request.interval_weeks)
     if request.prices and request.prices == views.build_view(tx, context, standing).prices:
         _set_limits(tx, context, standing, can_raise=True)
     _save(tx, context, standing)
-    return views.build_view(tx, context, standing), PostCommit()
+    return views.build_view(tx, context, standing)
 
 
 def check_can_create(tx: Transaction, account_id: int, interval_weeks: int) -> None:
@@ -102,7 +101,7 @@ def check_can_create(tx: Transaction, account_id: int, interval_weeks: int) -> N
 
 def change_standing_order(
     tx: Transaction, context: NodeContext, request: ChangeStandingOrder, user_id: int = 0
-) -> tuple[StandingOrderList, PostCommit]:
+) -> StandingOrderList:
     """Pause, resume, skip or end a standing order, or accept its prices. Orders already sent are not affected."""
     standing, now_ms = _require(tx, request.id, user_id), context.env.now_ms()
     match request.action:
@@ -130,12 +129,12 @@ def change_standing_order(
             raise InvalidInputError("This order action is not allowed.")
     if request.action != "end":
         _save(tx, context, standing)
-    return list_standing_orders(tx, context, ListStandingOrders(), user_id), PostCommit()
+    return list_standing_orders(tx, context, ListStandingOrders(), user_id)
 
 
 def edit_standing_order(
     tx: Transaction, context: NodeContext, request: EditStandingOrder, user_id: int = 0
-) -> tuple[StandingOrderView, PostCommit]:
+) -> StandingOrderView:
     """Change the products, the calendar or the address. The agreed totals can only fall."""
     standing = _require(tx, request.id, user_id)
     _take_over(tx, standing, user_id)
@@ -154,7 +153,7 @@ def edit_standing_order(
     if items != [draft.items for draft in standing.drafts]:
         _set_limits(tx, context, standing, can_raise=False)
     _save(tx, context, standing)
-    return views.build_view(tx, context, standing), PostCommit()
+    return views.build_view(tx, context, standing)
 
 
 def import_standing_order(tx: Transaction, context: NodeContext, user_id: int, standing: StandingOrder) -> None:

@@ -22,7 +22,6 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, in_transaction, set_aside
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.companies import purchases, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
@@ -58,17 +57,17 @@ async def process_standing_order(host: NodeHost, standing_id: bytes) -> None:
         await host.write(_set_aside, context, standing_id, error)
 
 
-def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: bytes) -> tuple[None, PostCommit]:
+def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: bytes) -> None:
     """Send a standing order's notice or order, if one is due. Safe to call at any time.
 
     Raises:
         NodeError: It cannot be ordered. The caller must roll back and call `pause_standing_order`.
     """
-    row, now_ms, post_commit = tx.table(StandingOrderTable).get(standing_id), context.env.now_ms(), PostCommit()
+    row, now_ms = tx.table(StandingOrderTable).get(standing_id), context.env.now_ms()
     # Only a peer can tell this node that it runs on an old backup.
     is_ready = context.is_member and context.publisher.is_up_to_date and MessageBox(tx, context).can_auto_reply
     if row is None or row.wake_at_ms is None or not is_ready:
-        return None, post_commit
+        return
     standing = models.decode_standing_order(row)
     _check_owner(tx, context, standing)
     if row.restored_ms != tx.meta.get_int(RESTORED_AT_KEY):  # the user may have skipped or ended it since the backup
@@ -82,7 +81,7 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
     is_due = 0 < standing.order_at_ms <= now_ms
     while standing.next_date <= latest:
         if (was_sent := _was_sent(tx, context, standing)) or (is_due and standing.next_date == latest):
-            post_commit.merge(_order(tx, context, standing, was_sent=was_sent))
+            _order(tx, context, standing, was_sent=was_sent)
             standing.advance(Outcome.ORDERED)
         elif is_due:
             standing.advance(Outcome.MISSED)
@@ -92,19 +91,15 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
         standing.order_at_ms = max(standing.scheduled_ms, now_ms + models.MIN_NOTICE_MS)
         models.queue_notice(tx, context, standing, NoticeKind.UPCOMING)
     models.save_standing_order(tx, context, standing)
-    return None, post_commit
 
 
-def pause_standing_order(
-    tx: Transaction, context: NodeContext, standing_id: bytes, problem: Message
-) -> tuple[None, PostCommit]:
+def pause_standing_order(tx: Transaction, context: NodeContext, standing_id: bytes, problem: Message) -> None:
     """Pause a standing order that cannot be ordered, and tell its owner why."""
     if (row := tx.table(StandingOrderTable).get(standing_id)) is not None:
         standing = models.decode_standing_order(row)
         standing.is_paused, standing.order_at_ms, standing.problem = True, 0, problem
         models.save_standing_order(tx, context, standing)
         models.queue_notice(tx, context, standing, NoticeKind.PAUSED)
-    return None, PostCommit()
 
 
 def _set_aside(tx: Transaction, context: NodeContext, standing_id: bytes, error: Exception) -> None:
@@ -119,10 +114,9 @@ def _find_set_aside(tx: Transaction, job: JobRow) -> StandingOrderRow | None:
     return row if row and row.wake_at_ms is None and not models.decode_standing_order(row).is_paused else None
 
 
-def _retry(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+def _retry(tx: Transaction, context: NodeContext, job: JobRow) -> None:
     if row := _find_set_aside(tx, job):
         tx.table(StandingOrderTable).save(replace(row, wake_at_ms=context.env.now_ms()))
-    return PostCommit()
 
 
 def _discard(tx: Transaction, context: NodeContext, job: JobRow) -> None:
@@ -183,7 +177,7 @@ def _require_confirmation(draft: SellerOrderDraft) -> SellerOrderDraft:
     return dataclasses.replace(draft, price_limit=limit)
 
 
-def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, was_sent: bool) -> PostCommit:
+def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, was_sent: bool) -> None:
     """Check out for the next date. With *was_sent*, this only files the returned orders in the account again."""
     token, owner = _derive(context, standing, "token")[:_ACCESS_TOKEN_CHARS], standing.owner
     if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
@@ -200,7 +194,8 @@ def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, wa
     )
     customer, fields = msgspec.to_builtins(standing.customer), standing.request_fields
     if owner == MEMBER:
-        return checkout.check_out(tx, context, token, drafts, customer, fields, seat=MEMBER_SEAT)[1]
+        checkout.check_out(tx, context, token, drafts, customer, fields, seat=MEMBER_SEAT)
+        return
     if tx.table(CompanyTable).get(owner.account_id) is not None:
         request = purchases.PurchaseRequest(
             drafts,
@@ -209,10 +204,10 @@ def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, wa
             standing.purchase_order_number,
             request_fields=fields,
         )
-        return purchases.submit_purchase(tx, context, owner.user_id, token, request, is_approved=was_sent)[1]
+        purchases.submit_purchase(tx, context, owner.user_id, token, request, is_approved=was_sent)
+        return
     user = tx.buyer_users.get(owner.user_id)
     assert user is not None, "checked by _check_owner"
     customer["email"] = user.email
-    _is_new, post_commit = checkout.check_out(tx, context, token, drafts, customer, fields, verified_email=user.email)
+    checkout.check_out(tx, context, token, drafts, customer, fields, verified_email=user.email)
     order_history.add_checkouts(tx, context, user, [token])
-    return post_commit

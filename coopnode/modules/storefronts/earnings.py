@@ -12,7 +12,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts.rpc_schemas import (
     CommissionList,
@@ -39,9 +38,7 @@ def list_commissions(tx: Transaction, context: NodeContext, request: ListCommiss
     )
 
 
-def mark_commissions_paid(
-    tx: Transaction, context: NodeContext, request: MarkCommissionsPaid
-) -> tuple[CommissionPayment, PostCommit]:
+def mark_commissions_paid(tx: Transaction, context: NodeContext, request: MarkCommissionsPaid) -> CommissionPayment:
     """Mark all commissions due from a seller, or due to a storefront, as paid."""
     counterparty, own_member_id = resolve_member(tx, context, request.member), context.member_id
     if counterparty == own_member_id:
@@ -51,7 +48,7 @@ def mark_commissions_paid(
     if not order_count:
         raise NotFoundError("No commission is due between you and this member.")
     name = CatalogReader(tx, context).get_member_name(counterparty)
-    return CommissionPayment(counterparty.hex(), name, order_count), PostCommit()
+    return CommissionPayment(counterparty.hex(), name, order_count)
 
 
 def _summarize_commissions(

@@ -19,7 +19,6 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import operations, views
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -61,7 +60,7 @@ REQUESTED, REJECTED = "requested", "rejected"
 """Notification events for the seller and the requester respectively."""
 
 
-def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> tuple[GrantedLicense, PostCommit]:
+def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> GrantedLicense:
     """Let members show this member's listings in their storefronts, and mark their open requests as granted."""
     member_ids = sorted({resolve_member(tx, context, member) for member in request.members})
     if context.member_id in member_ids:
@@ -78,20 +77,20 @@ def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) 
         "members": member_ids,
         "category": [segment.strip() for segment in request.category.split(">")] if request.category else None,
     }
-    post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), omit_empty(record))])
+    own_records.publish_records(tx, context, [(POLICY, _make_key(name), omit_empty(record))])
     for row in _list_incoming_requests(tx, context):
         if row.curator in member_ids or not member_ids:
             tx.table(StorefrontTable).set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
-    return GrantedLicense(get_publication_status(tx, context), name), post_commit
+    return GrantedLicense(get_publication_status(tx, context), name)
 
 
-def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> tuple[PublishResult, PostCommit]:
+def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> PublishResult:
     """Revoke a license to show this member's listings in storefronts."""
     key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("You have not granted a license with this name.")
-    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) -> LicenseList:
@@ -113,7 +112,7 @@ def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) 
     )
 
 
-def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> tuple[NamedMember, PostCommit]:
+def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> NamedMember:
     """Ask a seller for permission to show their listings in a storefront."""
     seller = resolve_member(tx, context, request.member)
     if seller == context.member_id:
@@ -135,12 +134,10 @@ def request_license(tx: Transaction, context: NodeContext, request: RequestLicen
         raise InvalidInputError(
             "Cannot request the license: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    return CatalogReader(tx, context).get_named_member(seller), mailbox.post_commit
+    return CatalogReader(tx, context).get_named_member(seller)
 
 
-def reject_license_request(
-    tx: Transaction, context: NodeContext, request: RejectLicenseRequest
-) -> tuple[NamedMember, PostCommit]:
+def reject_license_request(tx: Transaction, context: NodeContext, request: RejectLicenseRequest) -> NamedMember:
     """Reject a member's license request."""
     curator, reason = resolve_member(tx, context, request.member), request.reason.strip()
     thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
@@ -150,7 +147,7 @@ def reject_license_request(
         raise InvalidInputError("Enter a reason. It will be sent to the member.")
     mailbox = MessageBox(tx, context)
     mailbox.send(LICENSE, {"reason": reason}, thread_id=thread_id, to=[messages.make_party_id(curator)])
-    return CatalogReader(tx, context).get_named_member(curator), mailbox.post_commit
+    return CatalogReader(tx, context).get_named_member(curator)
 
 
 def _list_incoming_requests(tx: Transaction, context: NodeContext) -> list[LicenseRequestRow]:

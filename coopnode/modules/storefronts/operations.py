@@ -16,7 +16,6 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -43,7 +42,7 @@ from coopnode.storage import Transaction
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 
 
-def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront) -> tuple[SavedKey, PostCommit]:
+def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront) -> SavedKey:
     """Create or update a storefront."""
     slug = request.storefront.strip() or slugify(request.name)
     if not slug or slug != slugify(slug):
@@ -66,8 +65,8 @@ def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront
     record |= {field: value for field, value in updates.items() if value is not None}
     if len(record.get("embed_origins", ())) > MAX_EMBED_ORIGINS:
         raise InvalidInputError("A storefront can be embedded in at most {limit} sites.", limit=MAX_EMBED_ORIGINS)
-    post_commit = own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), omit_empty(record))])
-    return SavedKey(get_publication_status(tx, context), slug), post_commit
+    own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), omit_empty(record))])
+    return SavedKey(get_publication_status(tx, context), slug)
 
 
 def _parse_domain(tx: Transaction, context: NodeContext, key: str, text: str) -> str:
@@ -83,9 +82,7 @@ def _parse_domain(tx: Transaction, context: NodeContext, key: str, text: str) ->
     return domain
 
 
-def remove_storefront(
-    tx: Transaction, context: NodeContext, request: RemoveStorefront
-) -> tuple[PublishResult, PostCommit]:
+def remove_storefront(tx: Transaction, context: NodeContext, request: RemoveStorefront) -> PublishResult:
     """Delete a storefront and its sections. The listings are not affected."""
     key = request.storefront
     require_own_storefront(tx, context, key)
@@ -94,8 +91,8 @@ def remove_storefront(
         for section_key in own_records.get_own_records(tx, context, SECTION)
         if section_key.startswith(f"{key}/".encode())
     ]
-    post_commit = own_records.publish_records(tx, context, [(STOREFRONT, key.encode(), None), *deletions])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(STOREFRONT, key.encode(), None), *deletions])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_storefronts(tx: Transaction, context: NodeContext, request: ListStorefronts) -> StorefrontListResponse:

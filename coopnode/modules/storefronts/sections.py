@@ -18,7 +18,6 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import embeds, guides, operations, views
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -43,7 +42,7 @@ UNLICENSED = "unlicensed"
 _HASH_KEY_CHARS = 12
 
 
-def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> tuple[SavedKey, PostCommit]:
+def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> SavedKey:
     """Create or update a storefront section, and add the products that its text newly links to."""
     operations.require_own_storefront(tx, context, request.storefront)
     related = request.related_listing
@@ -78,14 +77,14 @@ def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> t
     return _save_section(tx, context, request.storefront, key, record)
 
 
-def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection) -> tuple[PublishResult, PostCommit]:
+def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection) -> PublishResult:
     """Delete a section from a storefront."""
     key = _require_section(tx, context, request.storefront, request.section).key
-    post_commit = own_records.publish_records(tx, context, [(SECTION, f"{request.storefront}/{key}".encode(), None)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(SECTION, f"{request.storefront}/{key}".encode(), None)])
+    return PublishResult(get_publication_status(tx, context))
 
 
-def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> tuple[SavedKey, PostCommit]:
+def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> SavedKey:
     """Add a listing to a storefront section, or update it there.
 
     Raises InvalidInputError if its seller has not licensed it for this storefront.
@@ -135,9 +134,7 @@ def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSn
     return EmbedSnippet(html, list(storefront.embed_origins))
 
 
-def remove_section_item(
-    tx: Transaction, context: NodeContext, request: RemoveSectionItem
-) -> tuple[SavedKey, PostCommit]:
+def remove_section_item(tx: Transaction, context: NodeContext, request: RemoveSectionItem) -> SavedKey:
     """Remove a listing from a storefront section."""
     section = _require_section(tx, context, request.storefront, request.section)
     # The seller may have left the co-op, in which case lookup by name fails.
@@ -187,10 +184,10 @@ def _find_section(tx: Transaction, context: NodeContext, storefront_key: str, se
 
 def _save_section(
     tx: Transaction, context: NodeContext, storefront_key: str, section_key: str, record: Mapping[str, Any]
-) -> tuple[SavedKey, PostCommit]:
+) -> SavedKey:
     key = f"{storefront_key}/{section_key}".encode()
-    post_commit = own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
-    return SavedKey(get_publication_status(tx, context), section_key), post_commit
+    own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
+    return SavedKey(get_publication_status(tx, context), section_key)
 
 
 def _make_key(storefront_key: str, name: str) -> str:

@@ -23,7 +23,6 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.stripe import account as stripe_account
 from coopnode.modules.stripe.account import STRIPE_JOB, PaymentTask, StripeFailure, update_task
 from coopnode.modules.stripe.models import (
@@ -213,10 +212,9 @@ class StripeReconciler:
     async def _write(self, function: Callable[..., object], *args: Any) -> None:
         """Call `function(mailbox, *args)` in a write transaction."""
 
-        def action(tx: Transaction) -> tuple[None, PostCommit]:
+        def action(tx: Transaction) -> None:
             mailbox = MessageBox(tx, self._host.context)
             function(mailbox, *args)
-            return None, mailbox.post_commit
 
         await self._host.run_action(action)
 

@@ -13,7 +13,6 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import format_money, parse_price_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
@@ -76,7 +75,7 @@ def get_customer(tx: Transaction, context: NodeContext, request: GetCustomer) ->
     return views.build_customer_view(tx, context, find_customer(tx, context, request.customer))
 
 
-def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) -> tuple[CustomerView, PostCommit]:
+def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) -> CustomerView:
     """Approve, change, suspend or decline a trade account."""
     require_synced(context)
     try:
@@ -108,7 +107,7 @@ def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) 
         updated = _apply_changes(tx, updated, request)
     mailbox = MessageBox(tx, context)
     accounts.send_terms(mailbox, updated)
-    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
 
 
 def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustomerTerms) -> TradeAccountRow:
@@ -129,7 +128,7 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustom
     return account._replace(**changes)
 
 
-def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMove) -> tuple[CustomerView, PostCommit]:
+def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMove) -> CustomerView:
     """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
     require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
@@ -139,10 +138,10 @@ def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMo
     ):
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
     moves.decide_move(mailbox, account, is_confirmed=request.is_confirmed)
-    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
 
 
-def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit) -> tuple[CustomerView, PostCommit]:
+def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit) -> CustomerView:
     """Record a top-up or a repayment. A top-up first pays the customer's unpaid orders, oldest first."""
     require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
@@ -162,12 +161,10 @@ def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit)
         fields["reference"] = reference
     latest = tx.table(TradeAccountTable).list_credits(account.customer_id)[-1:]
     accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
-    return get_customer(tx, context, GetCustomer(account.customer_id.hex())), mailbox.post_commit
+    return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
 
 
-def issue_invoice(
-    tx: Transaction, context: NodeContext, request: IssueMonthlyInvoice
-) -> tuple[InvoiceRunResult, PostCommit]:
+def issue_invoice(tx: Transaction, context: NodeContext, request: IssueMonthlyInvoice) -> InvoiceRunResult:
     """Issue a customer's collective invoice. Raises InvalidInputError if nothing can be invoiced."""
     require_synced(context)
     mailbox = MessageBox(tx, context)
@@ -176,7 +173,7 @@ def issue_invoice(
         raise InvalidInputError("{reason}", reason=run.problems[0])
     if not run.numbers:
         raise InvalidInputError("No shipped order of this customer is waiting for a monthly invoice.")
-    return InvoiceRunResult(run.numbers, run.problems), mailbox.post_commit
+    return InvoiceRunResult(run.numbers, run.problems)
 
 
 def list_suppliers(tx: Transaction, context: NodeContext, _: ListSuppliers) -> TradeAccountList:
@@ -184,16 +181,14 @@ def list_suppliers(tx: Transaction, context: NodeContext, _: ListSuppliers) -> T
     return views.build_account_list(tx, context, tx.table(TradeAccountTable).list_by_customer(context.member_id))
 
 
-def apply_as_member(
-    tx: Transaction, context: NodeContext, request: ApplyToSuppliers
-) -> tuple[TradeAccountList, PostCommit]:
+def apply_as_member(tx: Transaction, context: NodeContext, request: ApplyToSuppliers) -> TradeAccountList:
     """Apply to sellers with this member's legal name, address and VAT ID."""
     mailbox = MessageBox(tx, context)
     details = msgspec.to_builtins(order_customers.prepare_customer(mailbox, {}, is_guest=False))
     if address := details.pop("shipping_address", None):
         details.setdefault("billing_address", address)
     apply_to_sellers(mailbox, request.sellers, details, request.text)
-    return list_suppliers(tx, context, ListSuppliers()), mailbox.post_commit
+    return list_suppliers(tx, context, ListSuppliers())
 
 
 def apply_to_sellers(

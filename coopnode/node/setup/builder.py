@@ -190,7 +190,7 @@ class NodeBuilder:
 
 def _execute(context: NodeContext, request: RpcRequest[Any]) -> None:
     operation = registry.get_operation(get_operation_name(type(request)))
-    context.mark_announced(context.write(operation.run, context, request)[1])
+    context.write_offline(operation.run, context, request)
 
 
 @contextmanager

@@ -7,7 +7,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
 from coopnode.node.succession import handover
@@ -32,9 +31,7 @@ ADMISSION_PARAMETERS = ("admission", "attesters")
 """Reset to their defaults: a successor starts with one member, who can neither hold a vote nor find attesters."""
 
 
-def create_successor(
-    tx: Transaction, context: NodeContext, request: CreateSuccessor
-) -> tuple[PlannedSuccession, PostCommit]:
+def create_successor(tx: Transaction, context: NodeContext, request: CreateSuccessor) -> PlannedSuccession:
     """Sign the genesis of a successor and schedule the move to it."""
     _check_can_move(context)
     membership = context.require_membership()
@@ -51,7 +48,7 @@ def create_successor(
         )
     except ProtocolError as error:
         raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
-    return _schedule(tx, context, genesis, None), PostCommit()
+    return _schedule(tx, context, genesis, None)
 
 
 async def fetch_successor(context: NodeContext, request: JoinSuccessor) -> tuple[CoopGenesis, InvitationCode]:

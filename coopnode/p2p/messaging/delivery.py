@@ -15,7 +15,6 @@ from functools import partial
 from coopnode.common.features import Module, get_index, get_modules
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import set_aside
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import contain_errors, idle, waiting
 from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
@@ -83,13 +82,13 @@ class MessageDeliveryService:
     async def _publish_contact(self) -> None:
         context = self._host.context
 
-        def publish(tx: Transaction) -> tuple[None, PostCommit]:
+        def publish(tx: Transaction) -> None:
             if not context.is_member:
-                return None, PostCommit()
+                return
             fields = build_messaging_fields(tx, context)
             if self._circuit_relays:
                 fields["circuit_relays"] = list(self._circuit_relays)
-            return None, context.publish_contact(tx, self._urls, fields)
+            context.publish_contact(tx, self._urls, fields)
 
         await self._host.run_action(publish)
 
@@ -277,9 +276,9 @@ class MessageDeliveryService:
     async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[DeliveryResult]:
         context = self._host.context
 
-        def receive_in_transaction(tx: Transaction) -> tuple[list[DeliveryResult], PostCommit]:
+        def receive_in_transaction(tx: Transaction) -> list[DeliveryResult]:
             mailbox = MessageBox(tx, context)
-            return mailbox.receive(envelopes, from_relay=from_relay), mailbox.post_commit
+            return mailbox.receive(envelopes, from_relay=from_relay)
 
         return await self._host.run_action(receive_in_transaction)
 
@@ -301,16 +300,14 @@ def _set_envelope_aside(context: NodeContext, data: bytes, error: Exception, tx:
     set_aside(tx, INBOX_JOB, key, error, context.env.now_ms(), member_id=sender)
 
 
-def run_message_maintenance(
-    tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False
-) -> PostCommit:
+def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False) -> None:
     """Run the message handlers' periodic work and, optionally, resend messages to members who restored a backup."""
     if context.membership is None:
-        return PostCommit()
+        return
     recovery.advance_cursor_for_messages(tx)
     mailbox = MessageBox(tx, context)
     if check_recovery_requests:
-        mailbox.post_commit.merge(recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx)))
+        recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
     for kind in get_index("messages"):
         owner = get_message_owner(kind)
         if tx.modules.was_used(owner) or (not isinstance(owner, Module) and tx.meta.has_feature_data()):
@@ -321,13 +318,10 @@ def run_message_maintenance(
             with mailbox.isolate(name):
                 run_module_maintenance(mailbox, module)
     mailbox.run_timers()
-    return mailbox.post_commit
 
 
-def _maintenance_action(
-    tx: Transaction, context: NodeContext, *, check_recovery_requests: bool
-) -> tuple[None, PostCommit]:
-    return None, run_message_maintenance(tx, context, check_recovery_requests=check_recovery_requests)
+def _maintenance_action(tx: Transaction, context: NodeContext, *, check_recovery_requests: bool) -> None:
+    run_message_maintenance(tx, context, check_recovery_requests=check_recovery_requests)
 
 
 def _load_own_relays(tx: Transaction, context: NodeContext) -> tuple[dict[bytes, tuple[PeerAddressRow, ...]], bool]:

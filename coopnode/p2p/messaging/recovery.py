@@ -9,19 +9,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.governance import statements
 from coopnode.storage import Transaction
 
 LAST_COUNTED_KEY = "last_counted_message"
 
 
-def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Iterable[tuple[bytes, int]]) -> PostCommit:
+def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Iterable[tuple[bytes, int]]) -> None:
     """Resend direct messages to members who lost them by restoring a backup.
 
     Each request is a member ID and the time from which to resend. It is served only once.
     """
-    post_commit, now_ms = PostCommit(), context.env.now_ms()
+    now_ms = context.env.now_ms()
     for member_id, since_ms in requests:
         key = _get_request_key(member_id)
         if member_id == context.member_id or tx.meta.get_int(key) == since_ms:
@@ -29,8 +28,7 @@ def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Ite
         tx.meta.set_int(key, since_ms)
         for message_id in tx.messages.list_ids_with_member(member_id, since_ms):
             tx.messages.requeue(message_id, member_id, now_ms)
-            post_commit.has_outgoing_messages = True
-    return post_commit
+            tx.post_commit.has_outgoing_messages = True
 
 
 def has_requested_recovery(tx: Transaction, member_id: bytes) -> bool:

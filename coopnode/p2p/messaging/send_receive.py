@@ -22,7 +22,6 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
 from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.messaging import keys, receipts, recovery
@@ -64,12 +63,11 @@ class MessageThread:
 
 
 class MessageBox:
-    """Sends and receives direct messages within one transaction. Follow-up work is collected in `post_commit`."""
+    """Sends and receives direct messages within one transaction."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self.tx = tx
         self.context = context
-        self.post_commit = PostCommit()
         self._relay = MessageRelay(tx, context)
         self._pending_threads: list[tuple[str, bytes]] = []
         self._is_processing = False
@@ -183,11 +181,9 @@ class MessageBox:
     @contextmanager
     def isolate(self, kind: str, thread_id: bytes = b"", *, part: str = "") -> Iterator[None]:
         """Undo work on one thread, or a *part* of a handler's periodic work, if it raises, and set it aside."""
-        earlier, self.post_commit = self.post_commit, PostCommit()
         with self.context.isolate(self.tx) as outcome:
             yield
-            earlier.merge(self.post_commit)
-        self.post_commit, key = earlier, f"{kind} {thread_id.hex()} {part}".strip()
+        key = f"{kind} {thread_id.hex()} {part}".strip()
         if outcome.error is None:
             self.tx.jobs.delete(kind=THREAD_JOB.name, key=key)
             return
@@ -257,7 +253,7 @@ class MessageBox:
             self.tx.messages.enqueue(
                 envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms(), receipt
             )
-            self.post_commit.has_outgoing_messages = True
+            self.tx.post_commit.has_outgoing_messages = True
         return RECEIVED, receipt
 
     def _receive_message(self, envelope: MessagePacket, membership: CoopMembership) -> None:
@@ -391,7 +387,7 @@ class MessageBox:
         now_ms = self.context.env.now_ms()
         for data in self.tx.messages.list_thread(thread_id):
             self.tx.messages.requeue(messages.decode_direct_message(data).message_id, member_id, now_ms)
-        self.post_commit.has_outgoing_messages = True
+        self.tx.post_commit.has_outgoing_messages = True
 
     # Internals
 
@@ -410,7 +406,7 @@ class MessageBox:
             {messages.get_party_member_id(party) for party in message.recipients} - {self.context.member_id}
         ):
             self.tx.messages.enqueue(message.message_id, member_id, self.context.env.now_ms())
-            self.post_commit.has_outgoing_messages = True
+            self.tx.post_commit.has_outgoing_messages = True
 
 
 def _decode_stored_message(data: bytes) -> DirectMessage:
@@ -429,7 +425,7 @@ def require_can_send(context: NodeContext) -> None:
         raise NodeError("The members have not approved your new key yet. Run `coopnode key show` for the next steps.")
 
 
-def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCommit:
+def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
     mailbox, (kind, thread, *_) = MessageBox(tx, context), f"{job.key} ".split(" ")
     if not thread and kind in get_modules():
         run_module_maintenance(mailbox, get_modules()[kind])
@@ -437,12 +433,11 @@ def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> PostCom
         load_message_handler(kind).process_pending(mailbox)
     elif not tx.messages.is_thread_deleted(bytes.fromhex(thread)):
         mailbox.dispatch(kind, bytes.fromhex(thread))
-    return mailbox.post_commit
 
 
-def _send_again(tx: Transaction, _: NodeContext, job: JobRow) -> PostCommit:
+def _send_again(tx: Transaction, _: NodeContext, job: JobRow) -> None:
     tx.messages.retry_now(job.member_id)
-    return PostCommit(has_outgoing_messages=True)
+    tx.post_commit.has_outgoing_messages = True
 
 
 INBOX_JOB = JobKind("inbox", Message("Receive a message (its sender tries again)"))

@@ -11,7 +11,6 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.listings import ListingDetails
@@ -43,7 +42,7 @@ def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAme
     return views.build_amendment_view(order, _draft_event(mailbox, thread_id, order, request.changes))
 
 
-def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> tuple[OrderView, PostCommit]:
+def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> OrderView:
     """Send an amendment, which replaces any pending one. Raises InvalidInputError."""
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
@@ -51,7 +50,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> t
     order_operations.check_version(order, request.expected_version)
     seller_automation.require_current_stock(mailbox)
     recording.send_seller_event(mailbox, thread_id, order, _draft_event(mailbox, thread_id, order, request.changes))
-    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
 def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> Json:

@@ -21,7 +21,6 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import company_keys
 from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -113,7 +112,7 @@ def check_out(
     seat: int = buyer_automation.GUEST_SEAT,
     verified_email: str = "",
     company: CompanyRow | None = None,
-) -> tuple[bool, PostCommit]:
+) -> bool:
     """Check out a cart by sending a quote request to every seller.
 
     Return whether the checkout is new, and the work to do after the transaction commits. Nothing is sent if the access
@@ -122,7 +121,7 @@ def check_out(
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
     if tx.orders.list_by_cart(checkout_id) or (company is None and tx.table(CompanyTable).get_purchase(checkout_id)):
-        return False, PostCommit()
+        return False
     if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
         raise InvalidInputError("A cart must contain items from 1 to {limit} shops.", limit=MAX_SELLERS_PER_CHECKOUT)
     if not context.is_member or not mailbox.can_send:
@@ -170,7 +169,7 @@ def check_out(
         order_notifications.queue_first_email(
             tx, context, checkout_id, email, is_verified=email.lower() == verified_email
         )
-    return True, mailbox.post_commit
+    return True
 
 
 def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: bool = False) -> list[OrderRow]:
@@ -254,7 +253,7 @@ def submit_buyer_event(
     *,
     guests_only: bool = False,
     is_approved: bool = False,
-) -> tuple[None, PostCommit]:
+) -> None:
     """Send an order event as the buyer, authorized by the checkout's access token.
 
     To place an order, *fields* must name the quote and total that the buyer saw, so that a newer quote is never ordered
@@ -273,25 +272,23 @@ def submit_buyer_event(
         withdrawals.submit_withdrawal(
             mailbox, row, customer.get("name", ""), customer.get("email", ""), fields.get("lines")
         )
-        return None, mailbox.post_commit
+        return
     if kind not in order_operations.MANUAL_EVENTS:
         raise InvalidInputError("This order action is not allowed.")
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": order_operations.parse_message_id(fields.get("quote"))}
         placement = order_operations.load_order(mailbox, row.thread_id).placement
         if placement is not None and placement["quote"] == fields["quote"]:  # double submission
-            return None, mailbox.post_commit
+            return
     order_operations.send_order_event(
         mailbox, row.thread_id, OrderSide.BUYER, kind, fields, detach_text=row.side == GUEST_SIDE
     )
-    return None, mailbox.post_commit
 
 
-def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -> tuple[None, PostCommit]:
+def erase_guest_data(tx: Transaction, context: NodeContext, access_token: str) -> None:
     """Erase the guest checkout that an access token unlocks. Raises NotFoundError or InvalidInputError."""
     mailbox = MessageBox(tx, context)
     erase_checkout(mailbox, list_checkout_orders(tx, access_token))
-    return None, mailbox.post_commit
 
 
 def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:

@@ -17,7 +17,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError,
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, query
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import (
@@ -37,7 +36,7 @@ from coopnode.storage import Transaction
 _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
 
 
-def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) -> tuple[PublishResult, PostCommit]:
+def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) -> PublishResult:
     """Create or replace a named discount from user input. Raises InvalidInputError."""
     audience = request.audience
     record = omit_empty(
@@ -58,7 +57,7 @@ def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) ->
     return _save_discount(tx, context, key, record)
 
 
-def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscount) -> tuple[PublishResult, PostCommit]:
+def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscount) -> PublishResult:
     """Delete a discount."""
     key = _make_key(request.name)
     if key not in _load_own_discounts(tx, context):
@@ -116,12 +115,10 @@ def _parse_conditions(request: SetDiscount) -> DiscountRule:
     }
 
 
-def _save_discount(
-    tx: Transaction, context: NodeContext, key: bytes, record: dict[str, Any] | None
-) -> tuple[PublishResult, PostCommit]:
+def _save_discount(tx: Transaction, context: NodeContext, key: bytes, record: dict[str, Any] | None) -> PublishResult:
     """Publish a discount, or delete it if *record* is None."""
-    post_commit = own_records.publish_records(tx, context, [(DISCOUNT, key, record)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(DISCOUNT, key, record)])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def _load_own_discounts(tx: Transaction, context: NodeContext) -> dict[bytes, DiscountRule]:

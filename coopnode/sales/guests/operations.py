@@ -9,7 +9,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.proposal_builder import resolve_member
 from coopnode.modules.companies.tables import CompanyTable
@@ -39,9 +38,7 @@ def get_guest_settings(tx: Transaction, _context: NodeContext, _: GetGuestSettin
     return GuestSettingsView(limits.load_limits(tx), list(blocklist.load_blocked(tx).values()))
 
 
-def set_guest_limits(
-    tx: Transaction, context: NodeContext, request: SetGuestLimits
-) -> tuple[GuestSettingsView, PostCommit]:
+def set_guest_limits(tx: Transaction, context: NodeContext, request: SetGuestLimits) -> GuestSettingsView:
     """Change the limits, also for open orders. Raises InvalidInputError."""
     changes = {name: value for name, value in asdict(request).items() if value is not None}
     updated = replace(limits.load_limits(tx), **changes)
@@ -57,7 +54,7 @@ def set_guest_limits(
     return _review_orders(tx, context, OPEN_STATUSES)
 
 
-def block_buyer(tx: Transaction, context: NodeContext, request: BlockBuyer) -> tuple[GuestSettingsView, PostCommit]:
+def block_buyer(tx: Transaction, context: NodeContext, request: BlockBuyer) -> GuestSettingsView:
     """Refuse or admit a buyer. Refusing also rejects their quotes, and their orders that are not accepted yet.
 
     Raises NotFoundError or InvalidInputError.
@@ -107,15 +104,13 @@ def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuye
     return matches[0] if matches else known[resolve_member(tx, context, text).hex()]
 
 
-def _review_orders(
-    tx: Transaction, context: NodeContext, statuses: tuple[str, ...]
-) -> tuple[GuestSettingsView, PostCommit]:
+def _review_orders(tx: Transaction, context: NodeContext, statuses: tuple[str, ...]) -> GuestSettingsView:
     """Have the sales with these statuses handled again under the new settings, and return those."""
     open_orders, mailbox = OrderFilter(OrderSide.SELLER.value, statuses=statuses), MessageBox(tx, context)
     for row in tx.orders.search(open_orders, tx.orders.count(open_orders)):
         tx.messages.set_timer(row.thread_id, ORDER_MESSAGE_KIND, 0)
     mailbox.run_timers()
-    return get_guest_settings(tx, context, GetGuestSettings()), mailbox.post_commit
+    return get_guest_settings(tx, context, GetGuestSettings())
 
 
 OPERATIONS = (

@@ -10,7 +10,6 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
@@ -49,13 +48,11 @@ def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSet
     )
 
 
-def set_invoice_settings(
-    tx: Transaction, context: NodeContext, request: SetInvoiceSettings
-) -> tuple[InvoiceSettingsView, PostCommit]:
+def set_invoice_settings(tx: Transaction, context: NodeContext, request: SetInvoiceSettings) -> InvoiceSettingsView:
     """Update the given invoice settings."""
     save_invoice_settings(tx, request)
     check_transfer_accounts(tx, context)
-    return get_invoice_settings(tx, context, GetInvoiceSettings()), PostCommit()
+    return get_invoice_settings(tx, context, GetInvoiceSettings())
 
 
 def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) -> InvoiceCheck:
@@ -76,7 +73,7 @@ def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) 
     return InvoiceCheck(draft.gaps, requirements.describe_gaps(draft.gaps), billing)
 
 
-def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) -> tuple[OrderView, PostCommit]:
+def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) -> OrderView:
     """Issue an invoice with details that the order lacks."""
     thread_id, mailbox = (
         order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id,
@@ -88,7 +85,7 @@ def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) 
     order_operations.send_order_event(
         mailbox, thread_id, OrderSide.SELLER, OrderEventKind.INVOICE, fields, billing=request.billing
     )
-    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
 def _resolve_taxes(order: OrderState, request: IssueInvoice) -> list[Json]:
@@ -113,7 +110,7 @@ def _resolve_taxes(order: OrderState, request: IssueInvoice) -> list[Json]:
     return taxes
 
 
-def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) -> tuple[OrderView, PostCommit]:
+def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) -> OrderView:
     """Issue a credit note for everything that remains on an invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
@@ -121,7 +118,7 @@ def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) ->
     if request.text:
         fields["text"] = request.text
     order_operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind.CREDIT_NOTE, fields)
-    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER), mailbox.post_commit
+    return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
 def export_document(tx: Transaction, context: NodeContext, request: ExportOrderDocument) -> OrderDocumentFile:

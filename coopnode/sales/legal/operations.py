@@ -12,7 +12,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.i18n import Message, _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog import legal_texts
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
@@ -44,7 +43,7 @@ def list_legal_texts(tx: Transaction, context: NodeContext, _request: ListLegalT
     return LegalTextList(get_publication_status(tx, context), texts.load_texts(tx, context, context.member_id))
 
 
-def set_legal_text(tx: Transaction, context: NodeContext, request: SetLegalText) -> tuple[PublishResult, PostCommit]:
+def set_legal_text(tx: Transaction, context: NodeContext, request: SetLegalText) -> PublishResult:
     """Publish or remove a legal text. Raises InvalidInputError."""
     kind, text = _parse_kind(request.kind), "\n".join(request.text.strip("\ufeff").strip().splitlines())
     if len(text.encode()) > MAX_TEXT_BYTES:
@@ -57,8 +56,8 @@ def set_legal_text(tx: Transaction, context: NodeContext, request: SetLegalText)
         raise InvalidInputError(
             "'{text}' is not a language code. Use two letters, such as de.", text=truncate_input(request.language)
         ) from None
-    post_commit = own_records.publish_records(tx, context, [(LEGAL, key, value) for key, value in parts.items()])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(LEGAL, key, value) for key, value in parts.items()])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def get_legal_template(tx: Transaction, context: NodeContext, request: GetLegalTemplate) -> LegalTemplate:

@@ -14,7 +14,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.group_buys import participation
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
@@ -169,7 +168,7 @@ def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> Order
     return load_order_view(MessageBox(tx, context), row.thread_id, get_order_side(row.side))
 
 
-def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> tuple[OrderView, PostCommit]:
+def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> OrderView:
     """Request a quote from a member, and store the price limit for ordering automatically."""
     roster, catalog = context.require_membership().roster, CatalogReader(tx, context)
     seller_id = member_names.resolve_member(
@@ -194,12 +193,10 @@ def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> tuple
         price_limit=None if limit is None else PriceLimit(limit.max_total_minor, limit.currency, limit.shipping_method),
         payment_method=request.payment_method,
     )
-    return load_order_view(mailbox, thread_id, OrderSide.BUYER), mailbox.post_commit
+    return load_order_view(mailbox, thread_id, OrderSide.BUYER)
 
 
-def submit_order_action(
-    tx: Transaction, context: NodeContext, request: SubmitOrderAction
-) -> tuple[OrderView, PostCommit]:
+def submit_order_action(tx: Transaction, context: NodeContext, request: SubmitOrderAction) -> OrderView:
     """Send an order event. Raises InvalidInputError if it is invalid or not allowed now."""
     row = find_order(tx, request.order, request.side)
     if request.action not in MANUAL_EVENTS:
@@ -212,12 +209,10 @@ def submit_order_action(
     if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
         check_version(load_order(mailbox, row.thread_id), request.expected_version)
     send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
-    return load_order_view(mailbox, row.thread_id, side), mailbox.post_commit
+    return load_order_view(mailbox, row.thread_id, side)
 
 
-def erase_customer_data(
-    tx: Transaction, context: NodeContext, request: EraseCustomerData
-) -> tuple[CustomerErasure, PostCommit]:
+def erase_customer_data(tx: Transaction, context: NodeContext, request: EraseCustomerData) -> CustomerErasure:
     """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
     row, mailbox = find_order(tx, request.order, ""), MessageBox(tx, context)
     order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
@@ -228,13 +223,13 @@ def erase_customer_data(
     tx.orders.erase_customer(row.thread_id)
     erased = tx.messages.erase_private_parts(row.thread_id, retained)
     until_ms = max(retained.values(), default=None)
-    return CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms), PostCommit()
+    return CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms)
 
 
-def mark_order_read(tx: Transaction, _: NodeContext, request: MarkOrderRead) -> tuple[MarkedRead, PostCommit]:
+def mark_order_read(tx: Transaction, _: NodeContext, request: MarkOrderRead) -> MarkedRead:
     """Mark an order's notifications as read."""
     row = find_order(tx, request.order, request.side)
-    return MarkedRead(tx.notifications.mark_seen(row.thread_id, row.side)), PostCommit()
+    return MarkedRead(tx.notifications.mark_seen(row.thread_id, row.side))
 
 
 def list_outbox(tx: Transaction, context: NodeContext, _: ListOutbox) -> OutboxView:

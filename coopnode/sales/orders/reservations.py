@@ -192,7 +192,7 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
         if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
             report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if rows:
-        mailbox.post_commit.merge(own_records.publish_records(tx, context, rows))
+        own_records.publish_records(tx, context, rows)
     reservations = [
         ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, 0)
         for sku, quantity_milli in sold.items()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.limits import MAX_TEXT_BYTES
 from coopnode.sales.orders.rpc_schemas import (
@@ -26,7 +25,7 @@ def list_saved_replies(tx: Transaction, _context: NodeContext, _: ListSavedRepli
     return SavedReplyList([SavedReply(name, text) for name, text in tx.notifications.get_replies().items()])
 
 
-def set_saved_reply(tx: Transaction, context: NodeContext, request: SetSavedReply) -> tuple[SavedReplyList, PostCommit]:
+def set_saved_reply(tx: Transaction, context: NodeContext, request: SetSavedReply) -> SavedReplyList:
     """Add or replace a saved reply. Raises InvalidInputError."""
     name, text = " ".join(request.name.split()), request.text.strip()
     if not name or len(name) > MAX_REPLY_NAME_CHARS:
@@ -37,16 +36,14 @@ def set_saved_reply(tx: Transaction, context: NodeContext, request: SetSavedRepl
     if name not in replies and len(replies) >= MAX_SAVED_REPLIES:
         raise InvalidInputError("You already have {limit} saved replies. Remove one first.", limit=MAX_SAVED_REPLIES)
     tx.notifications.save_reply(name, text)
-    return list_saved_replies(tx, context, ListSavedReplies()), PostCommit()
+    return list_saved_replies(tx, context, ListSavedReplies())
 
 
-def remove_saved_reply(
-    tx: Transaction, context: NodeContext, request: RemoveSavedReply
-) -> tuple[SavedReplyList, PostCommit]:
+def remove_saved_reply(tx: Transaction, context: NodeContext, request: RemoveSavedReply) -> SavedReplyList:
     """Delete a saved reply. Raises NotFoundError."""
     if not tx.notifications.delete_reply(request.name):
         raise NotFoundError("There is no saved reply named '{name}'.", name=truncate_input(request.name))
-    return list_saved_replies(tx, context, ListSavedReplies()), PostCommit()
+    return list_saved_replies(tx, context, ListSavedReplies())
 
 
 def render_saved_reply(text: str, order: OrderView) -> str:

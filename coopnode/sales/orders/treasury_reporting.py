@@ -98,7 +98,7 @@ def publish_accounts(mailbox: MessageBox) -> None:
     if rows:
         if is_due:
             tx.meta.set_int(LAST_PUBLISHED_KEY, now_ms)
-        mailbox.post_commit.merge(own_records.publish_records(tx, mailbox.context, rows))
+        own_records.publish_records(tx, mailbox.context, rows)
 
 
 def build_own_entry(tx: Transaction, own_id: bytes, key: AccountKey) -> AccountEntry:

@@ -19,7 +19,6 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -58,7 +57,7 @@ def load_payment_methods(tx: Transaction) -> list[PaymentMethodSettings]:
     return msgspec.json.decode(tx.meta.get(_SETTINGS_KEY) or b"[]", type=list[PaymentMethodSettings])
 
 
-def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequence[PaymentMethodSettings]) -> PostCommit:
+def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequence[PaymentMethodSettings]) -> None:
     """Replace this member's methods and announce them in the catalog. Raises InvalidInputError."""
     if len(methods) > MAX_PAYMENT_METHODS:
         raise InvalidInputError("You can offer at most {limit} payment methods.", limit=MAX_PAYMENT_METHODS)
@@ -71,7 +70,7 @@ def save_payment_methods(tx: Transaction, context: NodeContext, methods: Sequenc
         policies[b"%b%02d" % (_POLICY_PREFIX, position)] = omit_empty(
             {"kind": POLICY_KIND, "method": method.kind, **terms}
         )
-    return own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
+    own_records.publish_records(tx, context, [(POLICY, key, policy) for key, policy in policies.items()])
 
 
 def validate_payment_method(

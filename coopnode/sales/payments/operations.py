@@ -8,7 +8,6 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import format_money
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.stripe import account as stripe_account
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -29,30 +28,26 @@ from coopnode.storage import Transaction
 MAX_LISTED_PROBLEMS = 20
 
 
-def add_payment_method(
-    tx: Transaction, context: NodeContext, request: AddPaymentMethod
-) -> tuple[PublishResult, PostCommit]:
+def add_payment_method(tx: Transaction, context: NodeContext, request: AddPaymentMethod) -> PublishResult:
     """Add a payment method, or replace the one with the same name in its place."""
     method, mailbox = methods.validate_payment_method(tx, context, request.method), MessageBox(tx, context)
     if method.kind == PaymentKind.STRIPE:
         stripe_account.save_credentials(mailbox, request.api_key, request.webhook_secret)
     by_name = {existing.name.casefold(): existing for existing in (*methods.load_payment_methods(tx), method)}
-    mailbox.post_commit.merge(methods.save_payment_methods(tx, context, list(by_name.values())))
+    methods.save_payment_methods(tx, context, list(by_name.values()))
     stripe_account.delete_unused_credentials(tx)
-    return PublishResult(get_publication_status(tx, context)), mailbox.post_commit
+    return PublishResult(get_publication_status(tx, context))
 
 
-def remove_payment_method(
-    tx: Transaction, context: NodeContext, request: RemovePaymentMethod
-) -> tuple[PublishResult, PostCommit]:
+def remove_payment_method(tx: Transaction, context: NodeContext, request: RemovePaymentMethod) -> PublishResult:
     """Stop offering a payment method."""
     existing = methods.load_payment_methods(tx)
     remaining = [method for method in existing if method.name.casefold() != request.name.casefold()]
     if remaining == existing:
         raise NotFoundError("You have not set up a payment method named '{name}'.", name=truncate_input(request.name))
-    post_commit = methods.save_payment_methods(tx, context, remaining)
+    methods.save_payment_methods(tx, context, remaining)
     stripe_account.delete_unused_credentials(tx)
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMethods) -> PaymentMethodList:
@@ -72,9 +67,7 @@ def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMe
     )
 
 
-def refund_card_payment(
-    tx: Transaction, context: NodeContext, request: RefundCardPayment
-) -> tuple[PriceSchema, PostCommit]:
+def refund_card_payment(tx: Transaction, context: NodeContext, request: RefundCardPayment) -> PriceSchema:
     """Queue a refund through Stripe and return its amount."""
     mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
     order, task = recording.load_sale(mailbox, thread_id), stripe_account.get_task(tx, thread_id)
@@ -96,7 +89,7 @@ def refund_card_payment(
     stripe_account.request_check(mailbox, thread_id)
     refund_key = context.env.random_bytes(16).hex()
     stripe_account.update_task(mailbox, thread_id, refund_key=refund_key, refund_minor=amount_minor, refund_error="")
-    return PriceSchema.from_minor(amount_minor, order.currency), mailbox.post_commit
+    return PriceSchema.from_minor(amount_minor, order.currency)
 
 
 OPERATIONS = (

@@ -11,7 +11,6 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.procedure.schedule import require_zone
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -31,9 +30,7 @@ from coopnode.storage import Transaction
 MAX_CAPACITY = 1_000_000
 
 
-def set_delivery_days(
-    tx: Transaction, context: NodeContext, request: SetDeliveryDays
-) -> tuple[PublishResult, PostCommit]:
+def set_delivery_days(tx: Transaction, context: NodeContext, request: SetDeliveryDays) -> PublishResult:
     """Create or replace a shipping method's schedule. Existing orders keep their days."""
     terms = SellerTerms(tx, context, context.member_id)
     if request.method not in (methods := _list_methods(terms)):
@@ -65,18 +62,16 @@ def set_delivery_days(
         request.capacity,
         _parse_periods(request.closed),
     )
-    post_commit = delivery_days.publish_schedule(tx, context, request.method, schedule)
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    delivery_days.publish_schedule(tx, context, request.method, schedule)
+    return PublishResult(get_publication_status(tx, context))
 
 
-def remove_delivery_days(
-    tx: Transaction, context: NodeContext, request: RemoveDeliveryDays
-) -> tuple[PublishResult, PostCommit]:
+def remove_delivery_days(tx: Transaction, context: NodeContext, request: RemoveDeliveryDays) -> PublishResult:
     """Offer a shipping method without fixed days again."""
     if request.method not in delivery_days.load_schedules(SellerTerms(tx, context, context.member_id)):
         raise NotFoundError("'{name}' has no fixed days.", name=truncate_input(request.method))
-    post_commit = delivery_days.publish_schedule(tx, context, request.method, None)
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    delivery_days.publish_schedule(tx, context, request.method, None)
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_delivery_days(tx: Transaction, context: NodeContext, request: ListDeliveryDays) -> DeliveryDaysList:

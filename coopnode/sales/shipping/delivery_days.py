@@ -19,7 +19,6 @@ from coopnode.common.i18n import format_day
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.orders.models import EventBody, OrderState
@@ -163,19 +162,17 @@ def publish_full_days(mailbox: MessageBox, order: OrderState) -> None:
         published = load_schedules(terms)
         for name, schedule in _load_current_schedules(tx, terms).items():
             if schedule.full != published[name].full:
-                mailbox.post_commit.merge(publish_schedule(tx, context, name, schedule))
+                publish_schedule(tx, context, name, schedule)
 
 
-def publish_schedule(
-    tx: Transaction, context: NodeContext, method: str, schedule: DeliverySchedule | None
-) -> PostCommit:
+def publish_schedule(tx: Transaction, context: NodeContext, method: str, schedule: DeliverySchedule | None) -> None:
     """Publish a shipping method's schedule with its currently full days, or remove it. Raises InvalidInputError."""
     record = None
     if schedule is not None:
         body = msgspec.json.decode(msgspec.json.encode(_mark_full_days(tx, method, schedule, context.env.now_ms())))
         record = {"kind": DELIVERY_DAYS_KIND, "name": method, "schedule": body}
     key = b"delivery-days/" + hashlib.sha256(method.encode()).hexdigest()[:16].encode()
-    return own_records.publish_records(tx, context, [(POLICY, key, record)])
+    own_records.publish_records(tx, context, [(POLICY, key, record)])
 
 
 def _load_current_schedules(tx: Transaction, terms: SellerTerms) -> dict[str, DeliverySchedule]:

@@ -14,7 +14,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -28,9 +27,7 @@ from coopnode.sales.shipping.rpc_schemas import (
 from coopnode.storage import Transaction
 
 
-def set_shipping_method(
-    tx: Transaction, context: NodeContext, request: SetShippingMethod
-) -> tuple[PublishResult, PostCommit]:
+def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShippingMethod) -> PublishResult:
     """Create or replace a shipping method."""
     name = " ".join(request.name.split())
     if not name:
@@ -42,19 +39,17 @@ def set_shipping_method(
     record.pop("tax_included", None)  # a record states it only if it is false
     if not request.tax_included:
         record["tax_included"] = False
-    post_commit = own_records.publish_records(tx, context, [(POLICY, shipping_terms.derive_shipping_key(name), record)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, shipping_terms.derive_shipping_key(name), record)])
+    return PublishResult(get_publication_status(tx, context))
 
 
-def remove_shipping_method(
-    tx: Transaction, context: NodeContext, request: RemoveShippingMethod
-) -> tuple[PublishResult, PostCommit]:
+def remove_shipping_method(tx: Transaction, context: NodeContext, request: RemoveShippingMethod) -> PublishResult:
     """Remove a shipping method."""
     key = shipping_terms.derive_shipping_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("Shipping method '{name}' does not exist.", name=truncate_input(request.name))
-    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_shipping_methods(tx: Transaction, context: NodeContext, request: ListShippingMethods) -> ShippingMethodList:

@@ -12,7 +12,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError,
 from coopnode.common.money import format_tax_rate, parse_tax_rate
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.decimals import ExactNumber
@@ -25,17 +24,17 @@ from coopnode.storage import Transaction
 _DESTINATION = re.compile(r"([A-Z]{2})(?:-([A-Z0-9]{1,3}))?")
 
 
-def set_tax_rate(tx: Transaction, context: NodeContext, request: SetTaxRate) -> tuple[PublishResult, PostCommit]:
+def set_tax_rate(tx: Transaction, context: NodeContext, request: SetTaxRate) -> PublishResult:
     """Add or replace a row of the tax table."""
     try:
         rate = _parse_row(request, parse_tax_rate(request.percent))
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
-    post_commit = own_records.publish_records(tx, context, [(POLICY, rate.key, rate.to_record())])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, rate.key, rate.to_record())])
+    return PublishResult(get_publication_status(tx, context))
 
 
-def remove_tax_rate(tx: Transaction, context: NodeContext, request: RemoveTaxRate) -> tuple[PublishResult, PostCommit]:
+def remove_tax_rate(tx: Transaction, context: NodeContext, request: RemoveTaxRate) -> PublishResult:
     """Remove a row of the tax table."""
     key = _parse_row(request, 0).key
     if key not in own_records.get_own_records(tx, context, POLICY):
@@ -43,8 +42,8 @@ def remove_tax_rate(tx: Transaction, context: NodeContext, request: RemoveTaxRat
             "You have no such tax rate for {destination}. Check the postal code and the tax class.",
             destination=request.destination,
         )
-    post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return PublishResult(get_publication_status(tx, context)), post_commit
+    own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return PublishResult(get_publication_status(tx, context))
 
 
 def list_tax_rates(tx: Transaction, context: NodeContext, _: ListTaxRates) -> TaxRateList:

@@ -12,7 +12,6 @@ import msgspec
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.shopping.api import no_store_json_response, parse_location
 from coopnode.modules.stripe.account import RETURN_PATH
@@ -99,7 +98,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
         access_token, body = request.match_info["access_token"], await parse_json_body(request, OrderEventRequest)
 
-        def add_event(tx: Transaction) -> tuple[None, PostCommit]:
+        def add_event(tx: Transaction) -> None:
             return cart_checkout.submit_buyer_event(
                 tx, node.context, access_token, body.order, OrderEventKind(body.action), body.data, guests_only=True
             )

@@ -16,7 +16,6 @@ from msgspec import Meta
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import ApiRequest
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.supervision import idle
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging import relay
@@ -62,10 +61,10 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         pollers[envelope.member_id].add(arrived)  # register before the first check so that no arrival is missed
         node.recent_changes.close_callbacks.add(arrived.set)  # otherwise shutdown would wait for this poll
         try:
-            stored = await node.run_action(lambda tx: (_answer_poll(node, tx, envelope), PostCommit()))
+            stored = await node.run_action(lambda tx: _answer_poll(node, tx, envelope))
             if not stored and wait_s and not node.recent_changes.is_closed:
                 await idle(wait_s, arrived)
-                stored = await node.run_action(lambda tx: (_answer_poll(node, tx, envelope), PostCommit()))
+                stored = await node.run_action(lambda tx: _answer_poll(node, tx, envelope))
         finally:
             node.recent_changes.close_callbacks.discard(arrived.set)
             pollers[envelope.member_id].discard(arrived)

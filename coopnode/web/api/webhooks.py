@@ -11,7 +11,6 @@ import re
 from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.stripe import account as stripe_account
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -35,11 +34,10 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         if order_id is None:
             raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)
 
-        def request_check(tx: Transaction) -> tuple[None, PostCommit]:
+        def request_check(tx: Transaction) -> None:
             mailbox = MessageBox(tx, node.context)
             if tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
                 stripe_account.request_check(mailbox, bytes.fromhex(order_id))
-            return None, mailbox.post_commit
 
         if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops
             await node.run_action(request_check)

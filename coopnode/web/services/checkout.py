@@ -18,7 +18,6 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases
 from coopnode.modules.companies.tables import PurchaseStatus
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
@@ -121,7 +120,7 @@ class CheckoutService:
         if not already_placed and seat == buyer_automation.GUEST_SEAT:
             await self._checkout_quota.acquire(request)
 
-        def place(tx: Transaction) -> tuple[bool, PostCommit]:
+        def place(tx: Transaction) -> bool:
             return checkout.check_out(
                 tx,
                 node.context,

@@ -22,7 +22,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.standing_orders.models import is_repeated
@@ -156,7 +155,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         session = await buyer_auth.find_session(request)
 
-        def add_event(tx: Transaction) -> tuple[None, PostCommit]:
+        def add_event(tx: Transaction) -> None:
             (kind, fields), thread_id = _parse_buyer_event(form), form.get("order", "")
             purchase = tx.table(CompanyTable).get_purchase(checkout.hash_access_token(access_token))
             if purchase is not None and session is not None and kind in checkout.COMMITTING_EVENTS:

@@ -18,7 +18,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
-from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import encode_decimal
@@ -105,12 +104,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         return await render_statement(request, row, form, errors) if errors else see_other(request.path)
 
     async def submit(row: OrderRow, form: Mapping[str, str], lines: list[list[Any]] | None) -> None:
-        def send(tx: Transaction) -> tuple[None, PostCommit]:
+        def send(tx: Transaction) -> None:
             mailbox = MessageBox(tx, node.context)
             count = len(withdrawals.list_withdrawals(mailbox, load_order(mailbox, row.thread_id)))
             if form.get("earlier") != str(count - 1):  # not the second click of a double click
                 withdrawals.submit_withdrawal(mailbox, row, form.get("name", ""), form.get("email", ""), lines)
-            return None, mailbox.post_commit
 
         await node.run_action(send)
 

@@ -92,7 +92,7 @@ class HonestNode:
             stock_record(sku, updated_at_ms=self.coop.clock.now_ms(), quantity_milli=1_000_000),
         ]
         await self.node.write(lambda tx: tx.pending_edits.add(rows))
-        await self.node.run_action(lambda tx: (None, self.node.context.publish(tx)))
+        await self.node.run_action(lambda tx: self.node.context.publish(tx))
 
         async def is_found() -> bool:
             response = await self.http.get("/api/v1/products", params={"q": title})
@@ -115,7 +115,7 @@ class HonestNode:
     async def exchange_gossip(self) -> None:
         """Run consensus on all members, and pass their blocks and new signed items to and from the node."""
         own = self.node.context
-        await self.node.run_action(lambda tx: (None, own.process_pending(tx)))
+        await self.node.run_action(lambda tx: own.process_pending(tx))
         items = await self.node.read(self._list_new_items, own)
         for shop in self.coop.shops[1:]:
             other = shop.context

@@ -271,7 +271,7 @@ class DishonestMember:
                 tx.pending_edits.add(rows)
 
         self.context.write(queue)
-        return [item.data for item in self.context.write(self.context.publish).own_items]
+        return [item.data for item in self.context.commit(self.context.publish)[1].own_items]
 
     def _has_synced(self, head: SignedHead) -> bool:
         state = self.node.context.database.read(lambda tx: tx.catalogs.get_stream(head.stream))

@@ -20,7 +20,6 @@ from coopnode.common import config
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
@@ -147,9 +146,9 @@ class SimulatedMarket:
         seller_id = self.net[seller].member_id
         price_limit = PriceLimit(quantity * 100, "EUR") if agrees else None
 
-        def request_quote(tx: Transaction, context: NodeContext) -> tuple[bytes, PostCommit]:
+        def request_quote(tx: Transaction, context: NodeContext) -> bytes:
             box, seat = MessageBox(tx, context), order_buyer.GUEST_SEAT if is_guest else order_buyer.MEMBER_SEAT
-            thread_id = order_buyer.request_quote(
+            return order_buyer.request_quote(
                 box,
                 seller_id,
                 [(sku, quantity)],
@@ -159,7 +158,6 @@ class SimulatedMarket:
                 seat=seat,
                 price_limit=price_limit,
             )
-            return thread_id, box.post_commit
 
         if buyer == seller and not is_guest:
             return
@@ -227,7 +225,7 @@ class SimulatedMarket:
             self.physical[name, sku] += quantity
             self.supply[name, sku] += quantity
 
-    def _try_action(self, name: str, action: Callable[..., tuple[Any, PostCommit]], /, **arguments: Any) -> Any:
+    def _try_action(self, name: str, action: Callable[..., Any], /, **arguments: Any) -> Any:
         """Run an action on a node and return its result, or None if the node rejects it."""
         try:
             return self.net.run_operation(name, action, **arguments)

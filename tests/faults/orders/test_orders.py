@@ -10,7 +10,6 @@ from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from coopnode.core import restore_detection
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import recovery
 from coopnode.sales.orders import reservations
 from tests.faults.orders import __main__
@@ -100,7 +99,7 @@ def restore_backup_from_before_order(market: SimulatedMarket) -> None:
 
 
 def test_lost_order_is_detected_without_resend(market: SimulatedMarket, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(recovery, "serve_recovery_requests", lambda *_: PostCommit())
+    monkeypatch.setattr(recovery, "serve_recovery_requests", lambda *_: None)
     with pytest.raises(MarketInvariantError):
         restore_backup_from_before_order(market)
 

@@ -14,10 +14,10 @@ from coopnode.catalog.search import ranking, seller_ranking_factors
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search_service import SearchService
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.storage import Transaction
+from coopnode.storage.post_commit import PostCommit
 from tests.support.members import InMemoryCoop
 
 Row = tuple[str, bytes, dict[str, Any] | None]
@@ -36,8 +36,8 @@ def publish(context: NodeContext, *rows: Row) -> PostCommit:
             (name, key, None if value is None else records.encode_record(name, key, value)) for name, key, value in rows
         ]
         tx.pending_edits.add(encoded)
-        post_commit: PostCommit = context.publish(tx)
-        return post_commit
+        context.publish(tx)
+        return tx.post_commit
 
     return context.write(put)
 

@@ -28,7 +28,7 @@ class InMemoryRpcClient:
     def execute(self, request: RpcRequest[Any]) -> Any:
         operation, context = get_operation(get_operation_name(type(request))), self._net[self._name].context
         if operation.is_read_only:
-            result = context.database.read(operation.run, context, request)[0]
+            result = context.database.read(operation.run, context, request)
         else:
             result = self._net.run_operation(self._name, operation.run, request)
         return msgspec.msgpack.decode(msgspec.msgpack.encode(result), type=get_result_type(type(request)))

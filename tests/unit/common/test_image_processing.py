@@ -16,7 +16,6 @@ from PIL import Image
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.image_processing import LARGE_SIZE_PX, get_image_version, resize_image
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p import image_fetcher
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy
 from coopnode.storage import Transaction
@@ -204,9 +203,9 @@ async def get(live_node: LiveNode, path: str) -> tuple[int, bytes]:
         return response.status, await response.read()
 
 
-def _publish(tx: Transaction, live_node: LiveNode, rows: list[Record]) -> tuple[None, PostCommit]:
+def _publish(tx: Transaction, live_node: LiveNode, rows: list[Record]) -> None:
     tx.pending_edits.add(rows)
-    return None, live_node.context.publish(tx)
+    live_node.context.publish(tx)
 
 
 def test_multi_image_jpeg_is_read() -> None:

@@ -78,7 +78,9 @@ def test_failing_gossip_item_is_undone_alone(net: InMemoryCoop, sql: str) -> Non
         ]
     assert get_failures(anna.context) == {("gossip", net["carl"].member_id)}
     (job,) = anna.context.database.read(lambda tx: tx.jobs.list_failing(9))
-    assert [item.data for item in anna.context.write(isolation._ingest_again, anna.context, job).items] == [items[1]]
+    assert [item.data for item in anna.context.commit(isolation._ingest_again, anna.context, job)[1].items] == [
+        items[1]
+    ]
 
 
 def test_full_disk_is_not_blamed_on_an_item(net: InMemoryCoop) -> None:

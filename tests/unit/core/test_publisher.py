@@ -11,7 +11,6 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
@@ -99,8 +98,8 @@ def test_three_peer_responses_suffice_in_large_coop(net: InMemoryCoop) -> None:
     assert get_phase(net) is PublisherPhase.READY
 
 
-def _publish_contact(tx: Transaction, context: NodeContext, *, urls: list[str]) -> tuple[None, PostCommit]:
-    return None, context.publish_contact(tx, urls)
+def _publish_contact(tx: Transaction, context: NodeContext, *, urls: list[str]) -> None:
+    context.publish_contact(tx, urls)
 
 
 @pytest.mark.parametrize("has_endpoint", [False, True])
@@ -174,12 +173,11 @@ def test_mark_is_written_before_head_is_committed(trio: InMemoryCoop) -> None:
     anna = trio["anna"].context
     seen = []
 
-    def publish(tx: Transaction) -> PostCommit:
+    def publish(tx: Transaction) -> None:
         tx.pending_edits.add([("other", b"key", b"\xa1x")])
-        post_commit = anna.publish(tx)
-        seen.append((get_mark_version(trio, "anna"), post_commit.published[0].head.version))
-        assert anna.database.read(anna.publisher.get_own_head) != post_commit.published[0].head, "not committed yet"
-        return post_commit
+        anna.publish(tx)
+        seen.append((get_mark_version(trio, "anna"), tx.post_commit.published[0].head.version))
+        assert anna.database.read(anna.publisher.get_own_head) != tx.post_commit.published[0].head, "not committed yet"
 
     anna.write(publish)
     [(marked, signed)] = seen

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import StreamId, StreamVersion
@@ -66,9 +65,9 @@ class RestoreMachine(RuleBasedStateMachine):
     def edit_private_record(self, name: str) -> None:
         self.edits += 1
 
-        def put(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        def put(tx: Transaction, context: NodeContext) -> None:
             tx.pending_edits.add([(PRIVATE_COLLECTION, name.encode(), encode({"text": f"edit {self.edits}"}))])
-            return None, context.publish(tx)
+            context.publish(tx)
 
         self.net.run_operation("anna", put)
         self.expected_private[name] = f"edit {self.edits}"

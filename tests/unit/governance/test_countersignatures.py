@@ -8,7 +8,6 @@ import pytest
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance import countersignatures
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.catalog import countersignatures as catalog_countersignatures
@@ -36,7 +35,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
     """Return a co-op where cara recorded two contributions as treasurer and bert succeeded her."""
     net.create_coop(*FIVE)
     for name in FIVE:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     elect_treasurer(net, "cara")
     for amount in ("5", "7"):
         net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount=amount, name="Mill")
@@ -47,12 +46,12 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
 
 def run_countersigning(net: InMemoryCoop, *names: str) -> None:
     for name in names or net.get_online_names():
-        net.run_operation(name, lambda tx, context: (None, countersignatures.countersign_ended_terms(tx, context)))
+        net.run_operation(name, lambda tx, context: countersignatures.countersign_ended_terms(tx, context))
 
 
 def publish_rows(net: InMemoryCoop, by: str, *rows: tuple[str, bytes, Any]) -> None:
     """Publish records that an honest node would not."""
-    net.run_operation(by, lambda tx, context: (None, own_records.publish_records(tx, context, rows)))
+    net.run_operation(by, lambda tx, context: own_records.publish_records(tx, context, rows))
 
 
 def get_balances(net: InMemoryCoop) -> list[str]:
@@ -64,8 +63,8 @@ def get_balances(net: InMemoryCoop) -> list[str]:
 
 
 def get_record_keys(net: InMemoryCoop, name: str, collection: str) -> list[bytes]:
-    def read(tx: Transaction, context: NodeContext) -> tuple[list[bytes], PostCommit]:
-        return list(own_records.get_own_records(tx, context, collection)), PostCommit()
+    def read(tx: Transaction, context: NodeContext) -> list[bytes]:
+        return list(own_records.get_own_records(tx, context, collection))
 
     return net.run_operation(name, read)
 

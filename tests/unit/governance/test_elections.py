@@ -33,7 +33,7 @@ NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
 def publish_names(net: InMemoryCoop) -> None:
     """Let every member publish their name."""
     for name in net.members:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
 
 
 def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop) -> None:

@@ -90,7 +90,7 @@ def test_own_node_refuses_a_taken_name(net: InMemoryCoop) -> None:
 
 def rename(net: InMemoryCoop, member: str, name: str) -> None:
     net[member].context.config = replace(net[member].context.config, name=name)
-    net.run_operation(member, lambda tx, context: (None, context.publish_contact(tx, [])))
+    net.run_operation(member, lambda tx, context: context.publish_contact(tx, []))
     net.run_checks()
 
 

@@ -56,7 +56,7 @@ def coop(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemoryCoop:
 def create_named_coop(net: InMemoryCoop, *names: str) -> None:
     net.create_coop(*names)
     for name in names:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
 
 
 def get_state(net: InMemoryCoop, poll: str) -> PollState:

@@ -47,7 +47,7 @@ def create_coop(net: InMemoryCoop, *names: str) -> None:
 
 
 def publish_urls(net: InMemoryCoop, name: str, urls: list[str]) -> None:
-    net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, urls)))
+    net.run_operation(name, lambda tx, context: context.publish_contact(tx, urls))
 
 
 def get_report(net: InMemoryCoop, name: str = "anna", *, connected: Iterable[str] | None = None) -> LivenessReport:

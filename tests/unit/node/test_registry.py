@@ -11,7 +11,6 @@ import pytest
 
 import coopnode.web.control_operations  # noqa: F401 - (imports the requests that need a running node)
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
-from coopnode.core.post_commit import PostCommit
 from coopnode.node.registry import find_operation, load_operations
 
 OPERATIONS = load_operations()
@@ -52,8 +51,7 @@ def find_untyped_fields(node: object, field: str, visited: set[type]) -> Iterato
 def test_handler_returns_the_result_type_of_its_request(name: str) -> None:
     operation = OPERATIONS[name]
     result_type = get_result_type(operation.request_type)
-    expected = result_type if operation.is_read_only else tuple[result_type, PostCommit]  # type: ignore[valid-type]
-    assert get_type_hints(operation.handler)["return"] == expected
+    assert get_type_hints(operation.handler or operation.on_node)["return"] == result_type
 
 
 def test_operation_names_are_unique() -> None:

@@ -12,7 +12,6 @@ import pytest_asyncio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.governance.service import add_comment
 from coopnode.p2p import connection as p2p_connection
@@ -37,8 +36,8 @@ MAX_BACKLOG_BYTES = SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES
 """Two responses may be in progress when a third fills the buffer."""
 
 
-def post_comment(tx: Transaction, context: NodeContext, poll: str) -> tuple[None, PostCommit]:
-    return None, add_comment(tx, context, bytes.fromhex(poll), TEXT)
+def post_comment(tx: Transaction, context: NodeContext, poll: str) -> None:
+    add_comment(tx, context, bytes.fromhex(poll), TEXT)
 
 
 @pytest_asyncio.fixture

@@ -443,7 +443,7 @@ async def test_node_is_ready_only_after_catching_up(
 
     async with connect_peer(context, anna, delay_response) as peer:
         await wait_until(lambda: waiting, "for the request")
-        await anna.node.run_action(lambda tx: (None, anna.context.process_pending(tx)))
+        await anna.node.run_action(lambda tx: anna.context.process_pending(tx))
         assert anna.phase is PublisherPhase.WAITING
         await peer.send(no_changes_response(waiting[0]))
         await wait_until(lambda: anna.phase is PublisherPhase.READY, "until ready")

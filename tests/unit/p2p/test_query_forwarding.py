@@ -21,7 +21,6 @@ from coopnode.catalog.forwarded_searches import blur_location
 from coopnode.catalog.models import ListingHit, ListingHits, SearchLocation, SearchQuery
 from coopnode.catalog.proofs import RecordProver
 from coopnode.catalog.visibility import CatalogVisibility
-from coopnode.core.post_commit import PostCommit
 from coopnode.moderation.rpc_schemas import HideTarget
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p import query_forwarding
@@ -60,7 +59,7 @@ async def publish(live_node: LiveNode, sku: str, title: str, price: int) -> None
 
     def publish_rows(tx: Transaction) -> Any:
         tx.pending_edits.add(rows)
-        return None, live_node.context.publish(tx)
+        live_node.context.publish(tx)
 
     await live_node.node.run_action(publish_rows)
 
@@ -126,11 +125,11 @@ async def test_light_node_answers_like_a_full_node_without_storing_listings(tmp_
 async def test_write_operation_fetches_the_listings_that_it_needs(tmp_path: Path) -> None:
     async with run_shops(tmp_path) as (cluster, anna, bert, _):
 
-        def save_price(sku: str, tx: Transaction) -> tuple[Any, PostCommit]:
+        def save_price(sku: str, tx: Transaction) -> Any:
             attempts = tx.meta.get("attempts") or b""
             tx.meta.set("attempts", attempts + b"x")
             listing = SellerTerms(tx, bert.context, anna.context.member_id).get_listing(sku)
-            return (listing and listing["price_minor"], attempts), PostCommit()
+            return (listing and listing["price_minor"], attempts)
 
         assert await bert.node.run_action(partial(save_price, "H-1")) == (4_248, b""), "the first try is rolled back"
         await cluster.stop("anna")
@@ -491,7 +490,7 @@ async def test_forwarding_obeys_address_policy(tmp_path: Path, own_url: str) -> 
 
 
 def _announce_url(tx: Transaction, context: Any, *, url: str) -> Any:
-    return None, context.publish_contact(tx, [url])
+    context.publish_contact(tx, [url])
 
 
 async def test_pending_forwarded_queries_are_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -514,7 +513,7 @@ async def test_full_node_forwards_nothing(tmp_path: Path) -> None:
         assert status == 404
         assert cleo.node.forwarder.counts == {}
         assert bert.node.context.is_member
-        result, _ = cleo.context.database.read(rpc(GetStatus), cleo.context)
+        result = cleo.context.database.read(rpc(GetStatus), cleo.context)
         replication = result["replication"]
         assert (replication["mode"], replication["complete_catalogs"], replication["other_members"]) == ("full", 2, 2)
 

@@ -16,7 +16,6 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
-from coopnode.core.post_commit import PostCommit
 from coopnode.node.rpc_schemas import GetStatus, PeerRestrictions
 from coopnode.p2p import quota_throttle
 from coopnode.p2p.connection import PeerConnection
@@ -29,6 +28,7 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.protocol.p2p.messages import PingMessage, PongMessage, PushMessage, TrieRequest, WireMessage
+from coopnode.storage.post_commit import PostCommit
 from coopnode.web.monitoring import peer_status
 from tests.support.members import (
     BEGIN_US,
@@ -86,7 +86,7 @@ class ThrottleHarness:
         self, items: Sequence[tuple[ItemKind, bytes]], source: PeerConnection | None, *, pushed: bool = True
     ) -> list[IngestResult]:
         self.validated += len(items)
-        outcomes, post_commit = self.context.write(self.context.ingest_items, items)
+        outcomes, post_commit = self.context.commit(self.context.ingest_items, items)
         self.relay_items(self.throttle.charge_authors(post_commit, source, pushed=pushed), source, pushed=pushed)
         return outcomes
 
@@ -472,7 +472,7 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
         net.publish_listings("anna", {f"sku-{number}": "new"})
     assert len({item.data for item in net.sent if item.kind is ItemKind.HEAD}) == 10
     assert len(bert.get_titles(anna)) == 10
-    status, _ = anna.context.database.read(rpc(GetStatus), anna.context)
+    status = anna.context.database.read(rpc(GetStatus), anna.context)
     assert status["publication"]["pending_records"] == 30
     assert (
         status["publication"]["reason"]
@@ -482,7 +482,7 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
     net.run_checks("anna")
     assert len({item.data for item in net.sent if item.kind is ItemKind.HEAD}) == 11
     assert len(bert.get_titles(anna)) == 40, "one head covers them all"
-    status, _ = anna.context.database.read(rpc(GetStatus), anna.context)
+    status = anna.context.database.read(rpc(GetStatus), anna.context)
     assert (status["publication"]["pending_records"], status["publication"]["reason"]) == (0, "")
 
 
@@ -492,7 +492,7 @@ def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, mo
     net.clock.now_us = START_US
     for batch in range(2):
         net.publish_listings("anna", {f"sku-{batch}-{number}": "new" for number in range(600)})
-    status, _ = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
+    status = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
     assert status["publication"]["pending_records"] == 600
     assert (
         status["publication"]["reason"]
@@ -503,10 +503,10 @@ def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, mo
 def test_status_warns_about_own_oversized_catalog(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     set_initial_policy(monkeypatch, {"quota_active_records": 1_000})
     net.create_coop("anna")
-    status, _ = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
+    status = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
     assert status["warnings"] == []
     net.publish_listings("anna", {f"sku-{number}": "new" for number in range(1_001)})
-    status, _ = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
+    status = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
     [note] = status["warnings"]
     assert note.startswith("Your catalog has 1,002 records")
     assert note.endswith("bytes, so other members will not replicate it.")

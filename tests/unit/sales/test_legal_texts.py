@@ -12,7 +12,6 @@ import pytest
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import LANGUAGES
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.sales.cart import checkout
@@ -60,10 +59,9 @@ def order_as_guest(market: OrderEnvironment) -> str:
 
 
 def withdraw(market: OrderEnvironment, name: str = "Clara Muster", lines: Any = None) -> None:
-    def submit(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def submit(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         withdrawals.submit_withdrawal(mailbox, checkout.list_checkout_orders(tx, TOKEN)[0], name, EMAIL, lines)
-        return None, mailbox.post_commit
 
     market.post.execute("bert", submit)
 

@@ -50,7 +50,8 @@ def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch:
             if disturbance == "chunks discarded":
                 tx.catalogs.discard_staged(tx.catalogs.get_or_create_stream(stream))
             net.clock.tick(minutes=1)
-            (published,) = context.publish(tx).published
+            context.publish(tx)
+            (published,) = tx.take_post_commit().published
             state, expected = (tx.catalogs.get_or_create_stream(name) for name in (stream, REFERENCE))
             assert state.all_summaries[LISTING] == expected.all_summaries[LISTING]
             assert list(tx.catalogs.iter_records(stream, LISTING)) == list(tx.catalogs.iter_records(REFERENCE, LISTING))

@@ -9,7 +9,6 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -64,7 +63,7 @@ def forge_purchase(transport: FakeTransport) -> None:
     key = f"202701/EUR/{transport.net['anna'].member_id.hex()}".encode()
     record = {"sold": [0, 0, 0, bytes(32), 0, 0, 0], "bought": [100, 5_000_000, 1, bytes(32), 0, 0, 0]}
     transport.net.run_operation(
-        "bert", lambda tx, context: (None, own_records.publish_records(tx, context, [("account", key, record)]))
+        "bert", lambda tx, context: own_records.publish_records(tx, context, [("account", key, record)])
     )
 
 
@@ -88,7 +87,7 @@ def pass_days(transport: FakeTransport, days: int) -> None:
 
 @pytest.mark.parametrize("host", ["anna", "bert"])
 def test_paid_guest_order_owes_the_fee(transport: FakeTransport, host: str) -> None:
-    def check_out(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+    def check_out(tx: Transaction, context: NodeContext) -> str:
         mailbox, anna = MessageBox(tx, context), transport.net["anna"].member_id
         thread_id = buyer_automation.request_quote(
             mailbox,
@@ -100,7 +99,7 @@ def test_paid_guest_order_owes_the_fee(transport: FakeTransport, host: str) -> N
             seat=GUEST_SEAT,
             price_limit=PriceLimit(119_000, "EUR"),
         )
-        return thread_id.hex(), mailbox.post_commit
+        return thread_id.hex()
 
     send_as_seller(transport, transport.execute(host, check_out), "shipment", "confirm_payment")
     publish_all_accounts(transport)
@@ -119,12 +118,11 @@ def test_fee_accrues_two_weeks_after_shipping(transport: FakeTransport) -> None:
 def test_postdated_message_is_not_accepted(transport: FakeTransport) -> None:
     net, order = transport.net, buy_anvil(transport)
 
-    def ship_next_year(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def ship_next_year(tx: Transaction, context: NodeContext) -> None:
         mailbox, body = MessageBox(tx, context), {"event": "shipment", "shipment": 1, "status": "shipped"}
         net.clock.now_us += 365 * DAY_MS * 1_000
         mailbox.send("order", body, thread_id=bytes.fromhex(order), to=[make_party_id(net["bert"].member_id)])
         net.clock.now_us -= 365 * DAY_MS * 1_000
-        return None, mailbox.post_commit
 
     net.run_operation("anna", ship_next_year)
     transport.retry_now("anna")
@@ -188,11 +186,10 @@ def test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute(transpor
     def count_responses(subject: bytes) -> int:
         thread_id = make_thread_id(audits.AUDIT, net["cara"].member_id, net["anna"].member_id, subject)
 
-        def ask(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        def ask(tx: Transaction, context: NodeContext) -> None:
             mailbox, anna = MessageBox(tx, context), net["anna"].member_id
             body = {"month": 202701, "currency": "EUR", "seller": anna, "buyer": net["bert"].member_id, "threads": []}
             mailbox.send(audits.AUDIT, body, thread_id=thread_id, to=[make_party_id(anna)])
-            return None, mailbox.post_commit
 
         transport.execute("cara", ask)
         return len(net["cara"].context.database.read(lambda tx: tx.messages.list_thread(thread_id))) - 1

@@ -8,7 +8,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -181,7 +180,7 @@ def test_repeated_settlement_is_recorded_once(transport: FakeTransport, monkeypa
     appoint_treasurer(net, "cara")
     bert = net["bert"].member_id.hex()
     with monkeypatch.context() as patch:
-        patch.setattr(NodeContext, "publish", lambda *_: PostCommit())
+        patch.setattr(NodeContext, "publish", lambda *_: None)
         net.run_operation("cara", rpc(MarkStatementPaid), member=bert, period=MONTH)
         with pytest.raises(InvalidInputError, match="no outstanding balance"):
             net.run_operation("cara", rpc(MarkStatementPaid), member=bert, period=MONTH)
@@ -208,13 +207,13 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     transport.execute("anna", rpc(GrantLicense), commission_bp=1_000)
     via = {"referrer": {"member": bert, "storefront": "corner"}}
 
-    def place_order(tx: Transaction, context: NodeContext) -> tuple[Any, PostCommit]:
+    def place_order(tx: Transaction, context: NodeContext) -> Any:
         box, agreed = MessageBox(tx, context), buyer_automation.PriceLimit(10_000, "EUR")
         seat = buyer_automation.GUEST_SEAT if by_guest else buyer_automation.MEMBER_SEAT
         thread_id = buyer_automation.request_quote(
             box, net["anna"].member_id, [("flour", 2)], via, {}, bytes(16), seat=seat, price_limit=agreed
         )
-        return thread_id.hex(), box.post_commit
+        return thread_id.hex()
 
     order = transport.execute("bert" if by_guest else "cara", place_order)
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")

@@ -8,7 +8,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -56,13 +55,13 @@ def sell(transport: FakeTransport, seller: str, node: str, quantity: int = 1, *,
     """Complete an order that *node* places through the blog's storefront."""
     net = transport.net
 
-    def place_order(tx: Transaction, context: NodeContext) -> tuple[Any, PostCommit]:
+    def place_order(tx: Transaction, context: NodeContext) -> Any:
         box, limit = MessageBox(tx, context), buyer_automation.PriceLimit(10**9, "EUR")
         via, items = {"referrer": {"member": net["blog"].member_id, "storefront": "school"}}, [("pan", quantity)]
         thread_id = buyer_automation.request_quote(
             box, net[seller].member_id, items, via, {}, bytes(16), seat=int(is_guest), price_limit=limit
         )
-        return thread_id.hex(), box.post_commit
+        return thread_id.hex()
 
     order: str = transport.execute(node, place_order)
     if net.run_operation(seller, rpc(GetOrder), order=order, side="seller")["status"] == "ordered":

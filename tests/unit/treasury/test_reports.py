@@ -13,7 +13,6 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
@@ -65,10 +64,9 @@ def publish_all_accounts(transport: FakeTransport) -> None:
         transport.net.run_operation(name, write_accounts)
 
 
-def write_accounts(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+def write_accounts(tx: Transaction, context: NodeContext) -> None:
     box = MessageBox(tx, context)
     treasury_reporting.publish_accounts(box)
-    return None, box.post_commit
 
 
 def appoint_treasurer(net: InMemoryCoop, name: str, until_ms: int = 2**50) -> None:
@@ -213,7 +211,7 @@ def test_former_treasurer_cannot_record_entries(transport: FakeTransport) -> Non
         net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="5")
     late = {"kind": "expense", "at_ms": until_ms + 1, "amount_minor": 400, "currency": "EUR"}
     net.run_operation(
-        "cara", lambda tx, context: (None, own_records.publish_records(tx, context, [("journal", b"late", late)]))
+        "cara", lambda tx, context: own_records.publish_records(tx, context, [("journal", b"late", late)])
     )
     assert net.run_operation("bert", rpc(GetTreasuryReport))["currencies"][0]["balance"]["text"] == "5.00 EUR"
 

@@ -61,7 +61,7 @@ def test_non_http_link_is_dropped(net: InMemoryCoop, monkeypatch: pytest.MonkeyP
     fields = {"kind": "contribution", "at_ms": 1, "amount_minor": 1, "currency": "EUR", "name": "x", "until_ms": 2**52}
     value = {**fields, "url": "javascript:alert(1)"}
     net.run_operation(
-        "anna", lambda tx, context: (None, own_records.publish_records(tx, context, [("journal", b"raw", value)]))
+        "anna", lambda tx, context: own_records.publish_records(tx, context, [("journal", b"raw", value)])
     )
     assert list_sponsors(net) == [("x", "")]
 

@@ -24,7 +24,6 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.modules.hosting.middleware import HostingService
 from coopnode.modules.hosting.supervisor import TenantSupervisor
@@ -65,10 +64,9 @@ class MemberNode:
     context: NodeContext
     lock: DirectoryLock
 
-    def run_operation(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
+    def run_operation(self, operation: Callable[..., Any], **arguments: Any) -> Any:
         """Run an RPC operation as the CLI would."""
-        result, _ = self.context.write(operation, self.context, **arguments)
-        return result
+        return self.context.write(operation, self.context, **arguments)
 
     def publish_records(self, rows: Iterable[Record]) -> None:
         """Publish encoded records without validating them."""
@@ -187,7 +185,7 @@ class LocalCoop:
         slot = target.context.require_membership().roster.slot
         blocks = source.context.database.read(lambda tx: tx.blocks.list_after(slot, 1000))
         log = source.context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.IDENTITY))
-        _, error = target.context.write(target.context.import_blocks, blocks, [item.data for item in log])
+        error = target.context.write(target.context.import_blocks, blocks, [item.data for item in log])
         assert error is None
 
     def close(self) -> None:
@@ -255,16 +253,16 @@ class RunningNode:
         assert response.status == 200, response.text
         return response.json()
 
-    async def perform(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
+    async def perform(self, operation: Callable[..., Any], **arguments: Any) -> Any:
         """Run an RPC operation in the running node."""
         return await self.node.run_action(lambda tx: operation(tx, self.node.context, **arguments))
 
     async def publish(self, *rows: Record) -> None:
         """Publish encoded records and wait until they are searchable."""
 
-        def publish_rows(tx: Transaction) -> tuple[None, PostCommit]:
+        def publish_rows(tx: Transaction) -> None:
             tx.pending_edits.add(list(rows))
-            return None, self.node.context.publish(tx)
+            self.node.context.publish(tx)
 
         await self.node.run_action(publish_rows)
         await self.wait_for_index()

@@ -90,7 +90,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
     """Run one node of a four-member co-op filled with sample data."""
     net.create_coop(*MEMBER_NAMES)
     for name in MEMBER_NAMES:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     decided = run_poll(net, {"anna": 40, "bert": 60, "carl": 80}, title="Fee", effect=FEE_EFFECT, method="number")
     run_poll(net, {"anna": "no"}, title="Lost")
     hidden = open_poll(net, title="Hidden", hidden=True)

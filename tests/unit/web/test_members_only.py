@@ -102,7 +102,7 @@ def planted(net: InMemoryCoop, request: pytest.FixtureRequest) -> PlantedCoop:
     net.create_coop("anna", "bert", "carl", "dora", "emil")
     coop = PlantedCoop(net)
     for name in net.members:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     if getattr(request, "param", "") == "secret poll":  # Only on request, because making its key is slow.
         run_secret_election(coop)
     net.run_operation("emil", rpc(LeaveCoop), reason=coop.mark("leaving"))

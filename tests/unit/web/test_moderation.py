@@ -61,14 +61,14 @@ REPORT = {"category": "unsafe", "explanation": "Recalled in May", "name": "Rosa"
 
 
 def publish(net: InMemoryCoop, name: str, *rows: tuple[str, bytes, dict[str, Any] | None]) -> None:
-    net.run_operation(name, lambda tx, context: (None, own_records.publish_records(tx, context, rows)))
+    net.run_operation(name, lambda tx, context: own_records.publish_records(tx, context, rows))
 
 
 @pytest.fixture
 def market(net: InMemoryCoop) -> InMemoryCoop:
     net.create_coop("anna", "bert", "carl")
     for name in net.members:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     publish(net, "bert", ("listing", b"K-1", KNIFE), ("listing", b"F-1", PRICE | {"title": f"Fork {MEMBER_MARKER}"}))
     return net
 

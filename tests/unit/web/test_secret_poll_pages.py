@@ -20,7 +20,7 @@ async def test_secret_fee_vote_from_commands_and_pages(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     anna, bert, *_ = create_cli_runners(net, monkeypatch, *FIVE)
-    net.run_operation("emil", lambda tx, context: (None, context.publish_contact(tx, [])))
+    net.run_operation("emil", lambda tx, context: context.publish_contact(tx, []))
     output = anna.run_ok("vote", "propose", "Our fee", "--median", "fee", "--secret", "--closes", "5s")
     assert "This vote is secret." in output
     assert "A unanimous result reveals every vote." in output

@@ -11,7 +11,6 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.offices import is_office_holder
 from coopnode.p2p.messaging.handlers import MessageHandler
@@ -120,7 +119,7 @@ def get_own_mandates(tx: Transaction, context: NodeContext, _: GetMandate) -> Ow
     )
 
 
-def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) -> tuple[OwnMandates, PostCommit]:
+def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) -> OwnMandates:
     """Give a mandate in answer to a treasurer's request. Only one treasurer at a time can hold one."""
     mailbox, account = MessageBox(tx, context), parse_sepa_account(request.account_holder, request.iban, request.bic)
     threads = _list_own_threads(mailbox)
@@ -152,15 +151,15 @@ def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) 
         "debited_months": months[-mandates.MAX_REPORTED_MONTHS :],
     }
     requests[0].send(mailbox, MandateEventKind.GRANT, fields)
-    return get_own_mandates(tx, context, GetMandate()), mailbox.post_commit
+    return get_own_mandates(tx, context, GetMandate())
 
 
-def revoke_mandate(tx: Transaction, context: NodeContext, _: RevokeMandate) -> tuple[OwnMandates, PostCommit]:
+def revoke_mandate(tx: Transaction, context: NodeContext, _: RevokeMandate) -> OwnMandates:
     """Revoke this member's mandate."""
     mailbox = MessageBox(tx, context)
     if not _revoke(mailbox, _list_own_threads(mailbox)):
         raise NodeError("You have not given a direct debit mandate.")
-    return get_own_mandates(tx, context, GetMandate()), mailbox.post_commit
+    return get_own_mandates(tx, context, GetMandate())
 
 
 def _revoke(mailbox: MessageBox, threads: list[MandateThread]) -> int:

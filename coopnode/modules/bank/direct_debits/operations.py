@@ -17,7 +17,6 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.modules.bank.direct_debits.mandates import (
     CURRENCY,
@@ -61,9 +60,7 @@ _STATUS_TEXTS = {
 }
 
 
-def request_mandates(
-    tx: Transaction, context: NodeContext, request: RequestMandates
-) -> tuple[MandateRequestResult, PostCommit]:
+def request_mandates(tx: Transaction, context: NodeContext, request: RequestMandates) -> MandateRequestResult:
     """Save the co-op's creditor details, and ask every member who has not been asked with these for a mandate."""
     _require_treasurer(tx, context)
     creditor = _validate_creditor(request.creditor)
@@ -85,7 +82,7 @@ def request_mandates(
         else:
             continue
         count += 1
-    return MandateRequestResult(count), mailbox.post_commit
+    return MandateRequestResult(count)
 
 
 def get_collection_plan(tx: Transaction, context: NodeContext, request: GetCollectionPlan) -> CollectionPlan:
@@ -118,9 +115,7 @@ def get_collection_plan(tx: Transaction, context: NodeContext, request: GetColle
     )
 
 
-def collect_statements(
-    tx: Transaction, context: NodeContext, request: CollectStatements
-) -> tuple[DirectDebitFile, PostCommit]:
+def collect_statements(tx: Transaction, context: NodeContext, request: CollectStatements) -> DirectDebitFile:
     """Announce a debit to each member whose statement can be collected, and return the file for the bank."""
     plan, mailbox = get_collection_plan(tx, context, GetCollectionPlan(request.period)), MessageBox(tx, context)
     if not plan.has_ended:
@@ -153,7 +148,7 @@ def collect_statements(
         thread.send(
             mailbox, MandateEventKind.DEBIT, fields | {"mandate_id": thread.state.mandate_id, "file_id": file_id}
         )
-    return get_debit_file(tx, context, GetDirectDebitFile(file_id)), mailbox.post_commit
+    return get_debit_file(tx, context, GetDirectDebitFile(file_id))
 
 
 def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebitFile) -> DirectDebitFile:

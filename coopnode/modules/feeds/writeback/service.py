@@ -17,7 +17,6 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobResult
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.feeds import connectors, credentials, models
 from coopnode.modules.feeds.connector_protocol import ProductBatch, SourceUnavailableError, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
@@ -109,9 +108,10 @@ class SalesWriteback:
         """Save the result of sending a sale to a feed's source, and publish the stock that the source reported."""
         context = self._host.context
 
-        def write(tx: Transaction) -> tuple[None, PostCommit]:
+        def write(tx: Transaction) -> None:
             tx.table(FeedSaleTable).update(sale)
-            return None, publish_remaining_stock(tx, context, sale) if sale.remaining_stock else PostCommit()
+            if sale.remaining_stock:
+                publish_remaining_stock(tx, context, sale)
 
         await self._host.run_action(write)
         async with self._updated:
@@ -144,7 +144,7 @@ def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
     tx.pending_edits.add_to_draft(rows)
 
 
-def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> PostCommit:
+def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> None:
     """Publish the stock quantity that a feed's source system reported after deducting a sale."""
     key = records.make_stock_key(sale.sku, sale.location)
     milli = min(max(0, int(Decimal(sale.remaining_stock).scaleb(3))), MAX_QUANTITY_MILLI)
@@ -152,7 +152,7 @@ def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSal
     milli = max(0, milli + 1_000 * sum(pending_sale.quantity_change for pending_sale in _find_pending_sales(tx, sale)))
     value = records.encode_record(STOCK, key, {"quantity_milli": milli, "updated_at_ms": context.env.now_ms()})
     tx.pending_edits.add([(STOCK, key, value)])
-    return context.publish(tx)
+    context.publish(tx)
 
 
 def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]:

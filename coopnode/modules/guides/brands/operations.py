@@ -18,7 +18,6 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_date_ms, query
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
@@ -145,7 +144,7 @@ def list_brands(tx: Transaction, context: NodeContext, request: ListBrands) -> B
     return BrandList(build_brand_views(tx, context, CatalogReader(tx, context)))
 
 
-def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> tuple[SavedBrand, PostCommit]:
+def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> SavedBrand:
     """Create or update a brand."""
     _require_steward(tx, context)
     key = slugify(request.name)
@@ -165,23 +164,19 @@ def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> tuple
     }
     fields |= {field: value.strip() for field, value in updates.items() if value is not None}
     fields = {field: value for field, value in fields.items() if value != ""}
-    return SavedBrand(publication_status.get_publication_status(tx, context), key), _publish_record(
-        tx, context, BRAND, key, fields
-    )
+    _publish_record(tx, context, BRAND, key, fields)
+    return SavedBrand(publication_status.get_publication_status(tx, context), key)
 
 
-def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) -> tuple[PublishResult, PostCommit]:
+def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) -> PublishResult:
     """Remove a brand. Its logo disappears from all listings."""
     _require_steward(tx, context)
     coop_brand = _get_brand(tx, context, request.brand)
-    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
-        tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "withdrawn": True}
-    )
+    _publish_record(tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "withdrawn": True})
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def grant_brand_license(
-    tx: Transaction, context: NodeContext, request: GrantBrandLicense
-) -> tuple[PublishResult, PostCommit]:
+def grant_brand_license(tx: Transaction, context: NodeContext, request: GrantBrandLicense) -> PublishResult:
     """License a brand to a member for all or some products, replacing any earlier license."""
     _require_steward(tx, context)
     coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
@@ -194,22 +189,18 @@ def grant_brand_license(
     fields = {field: value for field, value in fields.items() if value not in ("", [])}
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The end date is in the past. Choose a later date.")
-    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
-        tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields
-    )
+    _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields)
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def revoke_brand_license(
-    tx: Transaction, context: NodeContext, request: RevokeBrandLicense
-) -> tuple[PublishResult, PostCommit]:
+def revoke_brand_license(tx: Transaction, context: NodeContext, request: RevokeBrandLicense) -> PublishResult:
     """Revoke a member's brand license."""
     _require_steward(tx, context)
     coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
-    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
-        tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True}
-    )
+    _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True})
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
 # Helpers
@@ -244,9 +235,9 @@ def _resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
 
 def _publish_record(
     tx: Transaction, context: NodeContext, collection: str, subject: str, fields: dict[str, Any]
-) -> PostCommit:
+) -> None:
     versions = office_records.load_office_records(tx, context, STEWARD, (BRAND, BRAND_LICENSE)).get(subject, ())
-    return office_records.publish_office_records(
+    office_records.publish_office_records(
         tx, context, [(collection, subject, fields)], versions[0].at_ms if versions else 0
     )
 

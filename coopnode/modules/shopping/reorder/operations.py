@@ -9,7 +9,6 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_milli
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory.rpc_schemas import (
     ListReorderRules,
@@ -31,9 +30,7 @@ from coopnode.storage import Transaction
 MAX_REORDER_QUANTITY = 1_000_000
 
 
-def set_reorder_rule(
-    tx: Transaction, context: NodeContext, request: SetReorderRule
-) -> tuple[ReorderRuleView, PostCommit]:
+def set_reorder_rule(tx: Transaction, context: NodeContext, request: SetReorderRule) -> ReorderRuleView:
     """Set a product's reorder point and quantity."""
     sku = request.sku
     listing = _find_listing(tx, context, sku)
@@ -51,16 +48,14 @@ def set_reorder_rule(
         )
     rule = ReorderRuleRow(sku, request.reorder_point_milli, parsed_line.raw)
     tx.table(ReorderRuleTable).save(rule)
-    return _build_view(tx, context, rule, listing), PostCommit()
+    return _build_view(tx, context, rule, listing)
 
 
-def remove_reorder_rule(
-    tx: Transaction, context: NodeContext, request: RemoveReorderRule
-) -> tuple[ReorderRuleRemoved, PostCommit]:
+def remove_reorder_rule(tx: Transaction, context: NodeContext, request: RemoveReorderRule) -> ReorderRuleRemoved:
     """Remove a product's reorder point."""
     if not tx.table(ReorderRuleTable).delete(request.sku):
         raise NotFoundError("'{sku}' has no reorder point.", sku=request.sku)
-    return ReorderRuleRemoved(request.sku), PostCommit()
+    return ReorderRuleRemoved(request.sku)
 
 
 def list_reorder_rules(tx: Transaction, context: NodeContext, request: ListReorderRules) -> ReorderRuleList:

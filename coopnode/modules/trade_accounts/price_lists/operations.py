@@ -10,7 +10,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError, truncate_input
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.trade_accounts.price_lists import contracts, delivery, files
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
@@ -50,7 +49,7 @@ from coopnode.storage import Transaction
 _MAX_EXAMPLES = 5
 
 
-def import_list(tx: Transaction, context: NodeContext, request: ImportPriceList) -> tuple[PriceListView, PostCommit]:
+def import_list(tx: Transaction, context: NodeContext, request: ImportPriceList) -> PriceListView:
     """Create a price list or replace its lines. Raises InvalidInputError."""
     row = _save_lines(tx, context, request.name, request.currency, request.tax_included, request.lines)
     if request.customers is not None:
@@ -58,9 +57,7 @@ def import_list(tx: Transaction, context: NodeContext, request: ImportPriceList)
     return _send_list(tx, context, row)
 
 
-def set_customers(
-    tx: Transaction, context: NodeContext, request: SetPriceListCustomers
-) -> tuple[PriceListView, PostCommit]:
+def set_customers(tx: Transaction, context: NodeContext, request: SetPriceListCustomers) -> PriceListView:
     """Replace the customers that a list names. Raises InvalidInputError."""
     row = tx.table(PriceListTable).get(context.member_id, " ".join(request.name.split()))
     row = row or _save_lines(tx, context, request.name, context.config.currency, None, [])
@@ -68,7 +65,7 @@ def set_customers(
     return _send_list(tx, context, row)
 
 
-def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -> tuple[PriceListView, PostCommit]:
+def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -> PriceListView:
     """Add or replace one line. Raises NotFoundError or InvalidInputError."""
     row = _require_list(tx, context, request.name)
     try:
@@ -81,9 +78,7 @@ def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -
     )
 
 
-def remove_list(
-    tx: Transaction, context: NodeContext, request: RemovePriceList
-) -> tuple[PriceListOverview, PostCommit]:
+def remove_list(tx: Transaction, context: NodeContext, request: RemovePriceList) -> PriceListOverview:
     """Remove a list or one of its lines. Raises NodeError."""
     row, mailbox = _require_list(tx, context, request.name), MessageBox(tx, context)
     if request.updated_at_ms not in (None, row.version):
@@ -97,7 +92,7 @@ def remove_list(
     else:
         raise NotFoundError("This price list has no line {number}.", number=request.line)
     delivery.send_changes(mailbox, row.name)
-    return list_lists(tx, context, ListPriceLists()), mailbox.post_commit
+    return list_lists(tx, context, ListPriceLists())
 
 
 def list_lists(tx: Transaction, context: NodeContext, request: ListPriceLists) -> PriceListOverview:
@@ -244,10 +239,10 @@ def _save_lines(
     return tx.table(PriceListTable).save(context.member_id, name, version, currency, tax_included, lines)
 
 
-def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> tuple[PriceListView, PostCommit]:
+def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> PriceListView:
     mailbox = MessageBox(tx, context)
     delivery.send_changes(mailbox, row.name)
-    return build_views(tx, context, [row], as_seller=True)[0], mailbox.post_commit
+    return build_views(tx, context, [row], as_seller=True)[0]
 
 
 def _load_customer_names(tx: Transaction, context: NodeContext) -> dict[bytes, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
@@ -19,7 +19,6 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.integrations import schemas
 from coopnode.integrations.orders import find_sale, load_admin_order
 from coopnode.integrations.schemas import AdminOrder, AdminProduct, StockLevel
@@ -65,13 +64,10 @@ class ApiCall:
     context: NodeContext
     path: Mapping[str, str]
     """The path parameters."""
-    post_commit: PostCommit = field(default_factory=PostCommit)
 
     def execute(self, request: RpcRequest[T]) -> T:
         """Run an RPC operation in this transaction."""
-        result: T
-        result, work = registry.get_operation(get_operation_name(type(request))).run(self.tx, self.context, request)
-        self.post_commit.merge(work)
+        result: T = registry.get_operation(get_operation_name(type(request))).run(self.tx, self.context, request)
         return result
 
     @property

@@ -21,7 +21,6 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import ApiRequest
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.integrations import idempotency, tokens
 from coopnode.integrations.schemas import AdminOrder, StockBatchResult
 from coopnode.node.runtime import NodeRuntime
@@ -115,12 +114,12 @@ def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web
     return web.Response(body=msgspec.json.encode(result), content_type=JSON)
 
 
-def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> tuple[web.Response, PostCommit]:
+def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
     now_ms, call, fingerprint = context.env.now_ms(), ApiCall(tx, context, request.path), request.fingerprint
     token = tokens.authorize(tx, request.secret, request.endpoint.scopes, now_ms)
     if fingerprint and (previous := idempotency.find_previous(tx, fingerprint, now_ms)):
         body = previous.response or msgspec.json.encode(handlers.get_order(call))
-        return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"}), PostCommit()
+        return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"})
     result = HANDLERS[request.endpoint](call, request.params)
     body = msgspec.json.encode(result)
     if fingerprint:
@@ -131,4 +130,4 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> tu
     audit.record_event(
         tx, now_ms, audit.AuditEvent(AuditChannel.API, token.name, action, described, address=request.address)
     )
-    return web.Response(body=body, content_type=JSON), call.post_commit
+    return web.Response(body=body, content_type=JSON)

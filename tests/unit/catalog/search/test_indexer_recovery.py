@@ -16,7 +16,6 @@ import pytest
 from coopnode.catalog.search import indexer
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import RemoveListing
 from coopnode.protocol.catalog.chunks import decode_chunk, encode_chunk
 from coopnode.protocol.catalog.head import StreamId
@@ -24,6 +23,7 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.post_commit import PostCommit
 from tests.support.members import InMemoryCoop
 from tests.support.network import wait_until
 from tests.support.rpc import rpc
@@ -38,8 +38,8 @@ def anna(net: InMemoryCoop) -> NodeContext:
 def publish_rows(context: NodeContext, rows: dict[bytes, bytes | None], collection: str = LISTING) -> PostCommit:
     def publish(tx: Transaction) -> PostCommit:
         tx.pending_edits.add([(collection, key, value) for key, value in rows.items()])
-        post_commit: PostCommit = context.publish(tx)
-        return post_commit
+        context.publish(tx)
+        return tx.post_commit
 
     return context.write(publish)
 

@@ -212,8 +212,7 @@ def adopt_chain(
 ) -> ProtocolError | None:
     def begin(tx: Transaction) -> ProtocolError | None:
         context.import_genesis(tx, bundle, coop_id)
-        _, rejection = context.import_blocks(tx, blocks, log)
-        return rejection
+        return context.import_blocks(tx, blocks, log)
 
     return context.write(begin)
 
@@ -266,7 +265,7 @@ def test_forged_blocks_are_rejected_and_earlier_ones_kept(net: InMemoryCoop) -> 
         assert rejection is not None
         assert reason is None or rejection.reason is reason
         assert new.require_membership().roster.slot == slot
-        post_commit, rejection = new.write(new.import_blocks, blocks.certificates, blocks.identities)
+        rejection, post_commit = new.commit(new.import_blocks, blocks.certificates, blocks.identities)
         assert rejection is None
         assert post_commit.roster_changed
         assert new.require_membership().roster.slot == 4
@@ -377,7 +376,7 @@ def test_finals_without_proposal_are_pruned_with_the_block(net: InMemoryCoop) ->
     )
     finals = governance_blocks.decode_certificate(blocks.certificates[3]).finals
     items = [(ItemKind.STATEMENT, final.signed.to_bytes()) for final in finals]
-    outcomes, _ = new.write(new.ingest_items, items)
+    outcomes = new.write(new.ingest_items, items)
     assert [outcome.status for outcome in outcomes] == [IngestStatus.ACCEPTED] * 2
     new.write(new.import_blocks, blocks.certificates[3:], blocks.identities)
     assert new.require_membership().roster.slot == 4

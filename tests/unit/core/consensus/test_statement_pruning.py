@@ -156,7 +156,7 @@ def get_visibility(net: InMemoryCoop, author: str, sku: str) -> list[bool]:
 
 
 def test_departed_member_keeps_name(five_members: InMemoryCoop) -> None:
-    five_members.run_operation("bert", lambda tx, context: (None, context.publish_contact(tx, [])))
+    five_members.run_operation("bert", lambda tx, context: context.publish_contact(tx, []))
     departed_id = five_members["bert"].member_id.hex()
     five_members.run_operation("bert", rpc(LeaveCoop))
     advance_time(five_members, 2)

@@ -121,11 +121,11 @@ def test_future_head_is_deferred_until_its_time(net: InMemoryCoop, pair: tuple[M
     assert ingest_one(bert, HEAD, later) == (IngestStatus.DEFERRED, RejectionReason.FUTURE)
     assert ingest_one(bert, HEAD, earlier) == (IngestStatus.DEFERRED, RejectionReason.FUTURE)
     assert bert.context.ingest.deferred_count == 1, "one per stream"
-    assert bert.context.write(bert.context.process_pending).items == []
+    assert bert.context.commit(bert.context.process_pending)[1].items == []
     net.clock.tick(1.5)
-    assert bert.context.write(bert.context.process_pending).items == []
+    assert bert.context.commit(bert.context.process_pending)[1].items == []
     net.clock.tick(0.5)
-    [item] = bert.context.write(bert.context.process_pending).items
+    [item] = bert.context.commit(bert.context.process_pending)[1].items
     assert item.data == later, "the later of the two is kept"
     assert bert.context.ingest.deferred_count == 0
 
@@ -226,14 +226,15 @@ def test_failed_transaction_restores_deferred_items(net: InMemoryCoop, pair: tup
     ingest_one(bert, HEAD, make_head(anna, MAX_CLOCK_SKEW_MS * 1_000 + MINUTE_US))
     net.clock.tick(2)
 
-    def check_and_fail(tx: object) -> None:
-        assert bert.context.process_pending(tx).items  # type: ignore[arg-type]
+    def check_and_fail(tx: Transaction) -> None:
+        bert.context.process_pending(tx)
+        assert tx.post_commit.items
         raise RuntimeError("the disk is full")
 
     with pytest.raises(RuntimeError):
         bert.context.write(check_and_fail)
     assert bert.context.ingest.deferred_count == 1
-    assert len(bert.context.write(bert.context.process_pending).items) == 1
+    assert len(bert.context.commit(bert.context.process_pending)[1].items) == 1
 
 
 # Equivocation

@@ -77,7 +77,7 @@ def get_alert_text(net: InMemoryCoop, name: str) -> str:
 
 def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) -> None:
     five_members.publish_listings("anna", {"1": "Bread", "2": "Rolls"})
-    five_members.run_operation("anna", lambda tx, context: (None, context.publish_contact(tx, [])))
+    five_members.run_operation("anna", lambda tx, context: context.publish_contact(tx, []))
     lost = five_members["anna"].member_id
     five_members.stop("anna")
     result = start_recovery(five_members, "new", lost)

@@ -47,8 +47,8 @@ class ImportingMember:
         def run(tx: Transaction) -> tuple[dict[str, Any], int]:
             rpc(BeginImport)(tx, self.context)
             rpc(AddImportRows)(tx, self.context, rows=[row for group in rows for row in group])
-            response, post_commit = rpc(FinishImport)(tx, self.context)
-            return response, sum(published.head.delta_op_count for published in post_commit.published)
+            response = rpc(FinishImport)(tx, self.context)
+            return response, sum(published.head.delta_op_count for published in tx.post_commit.published)
 
         return self.context.write(run)
 
@@ -97,7 +97,7 @@ def test_import_stays_pending_until_node_joins_a_coop(tmp_path: Path) -> None:
         for rows in ([*make_rows("A1", 1_000, 5), *make_rows("B2", 1_000, 5)], [*make_rows("A1", 2_000, 6)[1:]]):
             rpc(BeginImport)(tx, member.context)
             rpc(AddImportRows)(tx, member.context, rows=rows)
-            assert rpc(FinishImport)(tx, member.context)[0]["unknown_skus"] == 0
+            assert rpc(FinishImport)(tx, member.context)["unknown_skus"] == 0
         return tx.pending_edits.count()
 
     assert member.context.write(run) == 4

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import purchases
 from coopnode.modules.companies.purchases import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, PurchaseRow, PurchaseStatus
@@ -31,21 +30,20 @@ class CompanyEnvironment:
     user_ids: dict[str, int]
     home: str = "bert"
 
-    def act(self, action: Callable[..., tuple[T, PostCommit]], *arguments: Any) -> T:
+    def act(self, action: Callable[..., T], *arguments: Any) -> T:
         """Run an action on the home node and deliver its messages."""
         results: list[T] = []
 
-        def run(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
-            result, post_commit = action(tx, context, *arguments)
+        def run(tx: Transaction, context: NodeContext) -> None:
+            result = action(tx, context, *arguments)
             results.append(result)
-            return None, post_commit
 
         self.shop.post.execute(self.home, run)
         return results[0]
 
     def call(self, function: Callable[..., T], *arguments: Any) -> T:
         """Call a function that sends nothing with the home node's transaction and context."""
-        return self.act(lambda tx, context: (function(tx, context, *arguments), PostCommit()))
+        return self.act(lambda tx, context: function(tx, context, *arguments))
 
     def buy_flour(self, email: str, quantity: int, token: str = "", **fields: Any) -> PurchaseRow:
         """Submit a purchase of flour at EUR 2.50."""
@@ -70,12 +68,11 @@ def create_company_environment(directory: Path, others: tuple[str, ...] = ()) ->
     """Create the co-op and the company."""
     shop, created = create_environment(directory, others=others), []
 
-    def create(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def create(tx: Transaction, context: NodeContext) -> None:
         company, admin_id = create_company(tx, context, ADMIN)
         rita_id = add_company_user(tx, context, company, RITA, CompanyRole.REQUESTER, 1_000)
         abe_id = add_company_user(tx, context, company, ABE, CompanyRole.APPROVER)
         created.append(CompanyEnvironment(shop, company, {ADMIN: admin_id, RITA: rita_id, ABE: abe_id}))
-        return None, PostCommit()
 
     shop.post.execute("bert", create)
     return created[0]

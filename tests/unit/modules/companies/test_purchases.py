@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import purchases, registration, spend, transfer, users
 from coopnode.modules.companies.purchases import PurchaseRequest
@@ -60,7 +59,7 @@ def test_seller_recognizes_the_company_and_sees_its_order_number(env: CompanyEnv
     def identify(tx, context):  # type: ignore[no-untyped-def]
         mailbox = MessageBox(tx, context)
         customer_id = loading.get_customer_id(mailbox, load_order(mailbox, bytes.fromhex(sale["id"])))
-        return customer_id == env.company.customer_id, PostCommit()
+        return customer_id == env.company.customer_id
 
     assert env.shop.post.execute("anna", identify)
 

@@ -12,7 +12,6 @@ import pytest
 
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.companies import suppliers, transfer, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.punchout import connections
@@ -136,10 +135,9 @@ def test_export_brings_no_terms_and_a_new_key_revokes_it(env: CompanyEnvironment
     archive = export(env)
     thief = import_on(env, site, archive)
 
-    def confirm_own_move(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def confirm_own_move(tx: Transaction, context: NodeContext) -> None:
         mailbox, (row,) = MessageBox(tx, context), tx.table(TradeAccountTable).list_by_customer(env.company.customer_id)
         accounts.send_instruction(mailbox, row, TradeMessageType.CONFIRM, candidate=context.member_id)
-        return None, mailbox.post_commit
 
     thief.act(confirm_own_move)
     assert (has_terms(thief), has_terms(env)) == (False, True)
@@ -235,10 +233,9 @@ def test_requests_invitations_and_punchout_secret_end_with_the_role(env: Company
     assert "PunchOut is paused" in list_subjects(env)
 
 
-def _announce(tx: Transaction, context: NodeContext, env: CompanyEnvironment) -> tuple[None, PostCommit]:
+def _announce(tx: Transaction, context: NodeContext, env: CompanyEnvironment) -> None:
     mailbox = MessageBox(tx, context)
     suppliers.announce_home(mailbox, env.company, ())
-    return None, mailbox.post_commit
 
 
 def test_seller_cannot_flood_a_companys_inbox(env: CompanyEnvironment) -> None:

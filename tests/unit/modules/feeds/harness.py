@@ -14,7 +14,6 @@ from aiohttp import web
 
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.modules.feeds.connector_protocol import ConnectorSteps, FeedRequest, FeedResponse, ProductBatch
@@ -64,13 +63,13 @@ class FeedHarness:
     async def write(self, function: Callable[..., T], *args: Any) -> T:
         return self.context.write(function, *args)
 
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        result, post_commit = self.context.write(action)
+    async def run_action(self, action: Callable[[Transaction], T]) -> T:
+        result, post_commit = self.context.commit(action)
         self.published += [head.head.delta_op_count for head in post_commit.published]
         return result
 
-    def execute(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:
-        return self.context.write(operation, self.context, **arguments)[0]
+    def execute(self, operation: Callable[..., Any], **arguments: Any) -> Any:
+        return self.context.write(operation, self.context, **arguments)
 
     def add_feed(self, source: str | Path, name: str = "till", **options: Any) -> Any:
         return self.execute(rpc(AddFeed), name=name, source=str(source), **options)
@@ -116,7 +115,7 @@ class FeedHarness:
 
     def stock(self) -> dict[str, str | None]:
         """Return the quantity of each SKU as shown to the seller."""
-        listings = self.context.database.read(rpc(ListInventory), self.context)[0]["listings"]
+        listings = self.context.database.read(rpc(ListInventory), self.context)["listings"]
         return {item["sku"]: item["quantity"] for item in listings}
 
     def published_listings(self) -> dict[str, Any]:
@@ -131,8 +130,7 @@ class FeedHarness:
     def taxes(self) -> dict[str, tuple[int | None, bool | None]]:
         """Return the tax rate in basis points and the tax-included flag of each SKU, where set."""
         listings = (
-            self.context.database.read(rpc(GetInventoryItem), self.context, sku=sku)[0]["listing"]
-            for sku in self.stock()
+            self.context.database.read(rpc(GetInventoryItem), self.context, sku=sku)["listing"] for sku in self.stock()
         )
         return {
             sku: (item.get("tax_bp"), item.get("tax_included"))

@@ -99,7 +99,7 @@ async def test_credentials_do_not_follow_cross_origin_redirect(
 
 async def test_credentials_are_encrypted_and_never_shown(member: FeedHarness) -> None:
     member.add_feed("https://shop.example/stock.csv", secret=SECRET)
-    feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+    feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")
     assert feed_log["has_credentials"]
     assert "loaves" not in str(feed_log)
     database_bytes = b"".join(path.read_bytes() for path in member.context.data_dir.path.glob("node.db*"))

@@ -27,7 +27,7 @@ async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None
         member.add_feed(url, name="wrong", kind="odoo", secret="other", database="mill")
         assert "Enter them again" in str((await member.run_feed("wrong")).error_message)
     assert member.stock() == {"O1": "5", "O3": "2.5", "O4": None, "O6": "5", "odoo-2": "0"}
-    first = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O1")[0]["listing"]
+    first = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O1")["listing"]
     assert first == {
         "title": "Thing 1",
         "text": "Fine.\nWhite.",
@@ -38,7 +38,7 @@ async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None
         "unit": "C62",
         "gtin": "4006381333931",
     }
-    last = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O6")[0]["listing"]
+    last = member.context.database.read(rpc(GetInventoryItem), member.context, sku="O6")["listing"]
     assert last["attributes"] == {"Sold by": "Pallet of 12"}
 
 

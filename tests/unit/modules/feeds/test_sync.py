@@ -115,7 +115,7 @@ async def test_broken_export_requires_confirmation(member: FeedHarness, case: st
     assert run.status is FeedRunStatus.NEEDS_CONFIRMATION
     assert str(run.error_message).endswith(".")
     assert member.stock() == before
-    (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
+    (note,) = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
     assert note.startswith(f"Feed till is paused and needs confirmation: {run.error_message}")
     assert "coopnode feed accept till" in note
 
@@ -142,7 +142,7 @@ async def test_confirmation_covers_only_the_reported_changes(member: FeedHarness
     assert len(member.stock()) == 10
     assert (await member.run_feed(accept=True)).status is FeedRunStatus.PUBLISHED
     assert len(member.stock()) == 1
-    assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
+    assert member.context.database.read(rpc(GetStatus), member.context)["warnings"] == []
 
 
 async def test_missing_products_are_paused_after_invalid_rows(member: FeedHarness) -> None:
@@ -220,10 +220,10 @@ async def test_unexpected_error_is_reported_and_backs_off(member: FeedHarness, m
     member.add_feed(member.directory / "stock.csv")
     monkeypatch.setattr("coopnode.modules.feeds.scheduler.fetch_source", Mock(side_effect=KeyError("secret")))
     assert (await member.run_feed()).status is FeedRunStatus.FAILED
-    (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
+    (note,) = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
     assert note.startswith("Feed till is failing: Unexpected KeyError.")
     assert "secret" not in note
-    feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+    feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")
     assert feed_log["next_run_ms"] == member.clock.now_us // 1_000 + MINUTE_S * 1_000
 
 
@@ -233,15 +233,15 @@ async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
     waits = []
     for _ in range(4):
         assert (await member.run_feed()).status is FeedRunStatus.FAILED
-        feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")[0]
+        feed_log = member.context.database.read(rpc(GetFeedLog), member.context, name="till")
         waits.append((feed_log["next_run_ms"] - member.clock.now_us // 1_000) // 1_000)
     assert waits == [MINUTE_S, 2 * MINUTE_S, 4 * MINUTE_S, 8 * MINUTE_S]
     assert len(member.run_log()) == 1  # Identical failures share one log entry.
-    (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
+    (note,) = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
     assert note == f"Feed till is failing: File {path} does not exist. Check the path."
     path.write_text("sku,title\nA,Bread\n", "utf-8")
     assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
-    assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
+    assert member.context.database.read(rpc(GetStatus), member.context)["warnings"] == []
 
 
 async def test_stored_errors_are_translated_when_shown(member: FeedHarness) -> None:
@@ -369,7 +369,7 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
         count = 1
         for _ in range(3):
             await member.tick(1_000)
-            (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
+            (note,) = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
             assert "9 of 10 products have disappeared at once." in note
     assert [run.status for run in member.run_log()] == ["needs_confirmation", "published"]
 

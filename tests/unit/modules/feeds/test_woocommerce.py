@@ -206,7 +206,7 @@ async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: Fake
         is_open = False
         for _ in range(9):
             await member.tick(5 * 60)
-        *_, note = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
+        *_, note = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
         assert note.startswith("shop has not been notified of 2 sales made here: The source returned HTTP status")
         is_open = True
         await member.tick(60 * 60)

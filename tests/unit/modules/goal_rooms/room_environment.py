@@ -11,7 +11,6 @@ from typing import Any
 import msgspec
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.goal_rooms import calendar
 from coopnode.modules.goal_rooms import operations as room_operations
@@ -38,10 +37,10 @@ def to_plain_data(value: object) -> Any:
     return msgspec.json.decode(msgspec.json.encode(value))
 
 
-def create_guest_room(tx: Transaction, context: NodeContext, /, **fields: Any) -> tuple[Any, PostCommit]:
+def create_guest_room(tx: Transaction, context: NodeContext, /, **fields: Any) -> Any:
     """Create a room for a guest buyer from the fields of the API request."""
-    room, post_commit = room_operations.create_guest_room(tx, context, msgspec.convert(fields, OpenRoomRequest))
-    return to_plain_data(room), post_commit
+    room = room_operations.create_guest_room(tx, context, msgspec.convert(fields, OpenRoomRequest))
+    return to_plain_data(room)
 
 
 @dataclass
@@ -67,10 +66,9 @@ class RoomEnvironment:
     def write_changes(self, name: str, room: str, *changes: Mapping[str, Any]) -> None:
         """Write raw changes to a room, bypassing input validation."""
 
-        def write(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        def write(tx: Transaction, context: NodeContext) -> None:
             mailbox = MessageBox(tx, context)
             room_service.append_entry(mailbox, room_service.resolve_room(tx, context, room), *changes)
-            return None, mailbox.post_commit
 
         self.post.execute(name, write)
 

@@ -10,7 +10,6 @@ import pytest
 
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import guest_links, guests
 from coopnode.modules.goal_rooms.rpc_schemas import EraseRoomGuest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
@@ -87,11 +86,10 @@ def test_late_entries_do_not_bring_an_erased_room_back(rooms: RoomEnvironment) -
 
 
 def test_only_the_host_of_a_guest_buyer_can_erase_a_room(rooms: RoomEnvironment) -> None:
-    def request_erasure(tx: Transaction, context: NodeContext, room: str) -> tuple[None, PostCommit]:
+    def request_erasure(tx: Transaction, context: NodeContext, room: str) -> None:
         mailbox, body = MessageBox(tx, context), {"room": bytes.fromhex(room), "erase": True}
         heat = rooms.net["heat"].member_id
         mailbox.send("room", body, thread_id=mailbox.create_thread_id("room", heat), to=[make_party_id(heat)])
-        return None, mailbox.post_commit
 
     for room in (open_guest_room(rooms)["room"], rooms.open_room("solar", "heat")):
         rooms.post.execute("solar", request_erasure, room=room)

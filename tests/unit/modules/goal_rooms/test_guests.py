@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import guest_links, guests
 from coopnode.modules.goal_rooms import notifications as room_notifications
 from coopnode.modules.goal_rooms.rpc_schemas import ListRoomGuests, ListRooms, ResetGuestLink
@@ -82,7 +81,7 @@ def test_guest_email_can_be_set_only_once(room_env: RoomEnvironment) -> None:
     def set_email(email: str) -> Any:
         def run(tx: Any, context: Any) -> Any:
             guests.set_guest_email(tx, context, guest_links.require_guest_by_token(tx, link), email)
-            return guest_links.require_guest_by_token(tx, link), PostCommit()
+            return guest_links.require_guest_by_token(tx, link)
 
         return room_env.net.run_operation("bakery", run)
 

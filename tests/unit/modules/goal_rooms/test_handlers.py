@@ -10,7 +10,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.goal_rooms import handlers as room_handlers
 from coopnode.modules.goal_rooms import incoming_entry_limits
 from coopnode.modules.goal_rooms import service as room_service
@@ -54,7 +53,7 @@ def send_entries(room_env: RoomEnvironment, name: str, to: str, room: str, *entr
     context, member_id = room_env.net[name].context, room_env.net[to].member_id
     room_id, rows = bytes.fromhex(room), [[item.entry.signed.to_bytes(), item.payload] for item in entries]
 
-    def send(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
+    def send(tx: Transaction, _: NodeContext) -> bytes:
         mailbox = MessageBox(tx, context)
         thread_id = room_handlers.derive_thread_id(room_id, context.member_id, member_id, context.env.now_ms())
         tx.table(GoalRoomTable).set_thread_cursor(thread_id, room_id, MAX_INT64)  # Skip the sender's own handler.
@@ -64,7 +63,7 @@ def send_entries(room_env: RoomEnvironment, name: str, to: str, room: str, *entr
             thread_id=thread_id,
             to=[messages.make_party_id(member_id)],
         )
-        return thread_id, mailbox.post_commit
+        return thread_id
 
     thread_id = room_env.post.execute(name, send)
     return "".join(
@@ -190,11 +189,10 @@ def test_guests_of_two_nodes_share_a_room(room_env: RoomEnvironment) -> None:
     room_env.post.execute("bakery", rpc(InviteToRoom), room=room, guest="Gustav", role="expert")
     electrician = messages.make_party_id(room_env.net["solar"].member_id, 1)
 
-    def invite(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def invite(tx: Transaction, context: NodeContext) -> None:
         mailbox, loaded_room = MessageBox(tx, context), room_service.resolve_room(tx, context, room)
         payload = {"type": "invite", "party": electrician, "name": "Elke", "role": "expert", "history_access": "all"}
         room_service.append_entry(mailbox, loaded_room, payload)
-        return None, mailbox.post_commit
 
     room_env.post.execute("bakery", invite)
     assert room_env.net.run_operation("solar", rpc(ResetGuestLink), room=room, guest="Elke")["access_token"]
@@ -472,7 +470,7 @@ def test_responses_to_entry_requests_are_rate_limited(
     context, bakery = room_env.net["solar"].context, room_env.net["bakery"].member_id
     room_id, wanted = bytes.fromhex(room), get_tips(room_env, "solar", room)
 
-    def request_entries(tx: Transaction, _: NodeContext) -> tuple[None, PostCommit]:
+    def request_entries(tx: Transaction, _: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         thread_id = room_handlers.derive_thread_id(room_id, context.member_id, bakery, context.env.now_ms())
         mailbox.send(
@@ -481,7 +479,6 @@ def test_responses_to_entry_requests_are_rate_limited(
             thread_id=thread_id,
             to=[messages.make_party_id(bakery)],
         )
-        return None, mailbox.post_commit
 
     for _ in range(10):
         room_env.post.execute("solar", request_entries)

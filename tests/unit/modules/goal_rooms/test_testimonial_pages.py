@@ -15,7 +15,7 @@ from tests.unit.web.shop.test_catalog import HOSTILE_TEXT, parse_page
 async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert")
     for name in ("anna", "bert"):
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     anna = net["anna"].member_id.hex()
     metrics = [
         ["Energy", "kWh", "5200.5", "2600", "2500"],

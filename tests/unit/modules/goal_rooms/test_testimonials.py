@@ -11,7 +11,6 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
 from coopnode.modules.goal_rooms import service as room_service
 from coopnode.modules.goal_rooms import testimonials
@@ -67,9 +66,9 @@ def read_testimonials(net: InMemoryCoop, reader: str, about: str) -> list[Any]:
 def publish_raw_records(net: InMemoryCoop, name: str, *rows: tuple[str, bytes, bytes]) -> None:
     """Publish records without validating them."""
 
-    def put(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def put(tx: Transaction, context: NodeContext) -> None:
         tx.pending_edits.add(list(rows))
-        return None, context.publish(tx)
+        context.publish(tx)
 
     net.run_operation(name, put)
 
@@ -191,7 +190,7 @@ def test_invalid_testimonial_records_are_ignored(room_env: RoomEnvironment) -> N
 def send_raw_testimonial(room_env: RoomEnvironment, room: str, testimonial: SignedTestimonial) -> None:
     """Have the buyer write a testimonial to the room without validating it."""
 
-    def write_change(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def write_change(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         change = {
             "type": ChangeKind.TESTIMONIAL,
@@ -199,7 +198,6 @@ def send_raw_testimonial(room_env: RoomEnvironment, room: str, testimonial: Sign
             "testimonial": testimonial.signed.to_bytes(),
         }
         room_service.append_entry(mailbox, room_service.resolve_room(tx, context, room), change)
-        return None, mailbox.post_commit
 
     room_env.post.execute("bakery", write_change)
 

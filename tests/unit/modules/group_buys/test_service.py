@@ -10,7 +10,6 @@ import pytest
 
 from coopnode.common.i18n import use_locale
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.modules.group_buys import labels
@@ -360,12 +359,12 @@ def request_raw_share(
     """Request a share without the joining node's validation."""
     bert = environment.net["bert"].member_id
 
-    def write(tx: Transaction, context: NodeContext) -> tuple[bytes, PostCommit]:
+    def write(tx: Transaction, context: NodeContext) -> bytes:
         mailbox = MessageBox(tx, context)
         agreed, fields = PriceLimit(10_000, "EUR"), {"group_buy": group_buy, "max_prices": [530] * len(items)}
         return buyer_automation.request_quote(
             mailbox, bert, items, fields, {}, bytes(16), seat=seat, price_limit=agreed
-        ), mailbox.post_commit
+        )
 
     thread_id = environment.execute(name, write)
     return environment.net.run_operation("bert", rpc(GetOrder), order=thread_id.hex())

@@ -9,7 +9,6 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.governance import offices
 from coopnode.governance.countersignatures import countersign_ended_terms
 from coopnode.modules.guides import operations as guide_pages
@@ -139,7 +138,7 @@ def test_recalled_editor_cannot_write_but_guides_remain(net: InMemoryCoop) -> No
     """Uses real polls for the election and the recall."""
     net.create_coop("anna", "bert", "cara")
     for name in net.members:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     voters = ("anna", "bert", "cara")
     run_poll(net, dict.fromkeys(voters, "anna"), effect=ELECT_EDITOR)
     write_guide(net, "anna", "As elected.")
@@ -154,7 +153,7 @@ def test_recalled_editor_cannot_write_but_guides_remain(net: InMemoryCoop) -> No
 def test_officer_without_a_known_term_is_skipped(coop: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     original_terms, cara = offices.get_terms, coop["cara"].member_id
     monkeypatch.setattr(offices, "get_terms", lambda *args: {**original_terms(*args), cara: []})
-    assert coop.run_operation("anna", lambda tx, context: (None, countersign_ended_terms(tx, context))) is None
+    assert coop.run_operation("anna", lambda tx, context: countersign_ended_terms(tx, context)) is None
     assert (
         coop["anna"].context.database.read(
             lambda tx: own_records.get_own_records(tx, coop["anna"].context, COUNTERSIGNED)
@@ -166,7 +165,7 @@ def test_officer_without_a_known_term_is_skipped(coop: InMemoryCoop, monkeypatch
 def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cara")
     for name in net.members:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     voters = ("anna", "bert", "cara")
     run_poll(net, dict.fromkeys(voters, "anna"), effect=ELECT_EDITOR)
     write_guide(net, "anna", "As elected.")
@@ -175,23 +174,23 @@ def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
     run_poll(net, dict.fromkeys(voters, "yes"), effect=recall)
     run_poll(net, dict.fromkeys(voters, "bert"), effect={**ELECT_EDITOR, "candidates": ["bert"]})
 
+    def countersign(tx: Transaction, context: NodeContext) -> int:
+        countersign_ended_terms(tx, context)
+        return len(tx.post_commit.published)
+
     def count_countersigned(name: str) -> int:
-        count: int = net.run_operation(
-            name,
-            lambda tx, context: (len((post_commit := countersign_ended_terms(tx, context)).published), post_commit),
-        )
-        return count
+        return net.run_operation(name, countersign)
 
     assert count_countersigned("bert") == 0, "records written during the term may still be in transit"
     net.clock.tick(11)
     assert [count_countersigned(name) for name in ("anna", "cara", "bert", "bert")] == [0, 1, 1, 0]
 
-    def write_backdated(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def write_backdated(tx: Transaction, context: NodeContext) -> None:
         guide = {"title": "Mine", "text": "Written later."}
         keys = [
             office_records.make_office_record_key(about, in_term_ms + 1) for about in ("opening-a-shop/en", "new/en")
         ]
-        return None, own_records.publish_records(tx, context, [(GUIDE, key, guide) for key in keys])
+        own_records.publish_records(tx, context, [(GUIDE, key, guide) for key in keys])
 
     net.run_operation("anna", write_backdated)
     assert read_guide_texts(net) == ["As elected."] * 3

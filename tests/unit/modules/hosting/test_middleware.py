@@ -170,7 +170,7 @@ async def test_form_post_reaches_the_tenant(nodes: tuple[RunningNode, RunningNod
     saved = await host.request("POST", "/at/mill/admin/stock/product", data=fields, headers=headers)
     assert saved.status == 303
     assert saved.headers["Location"].startswith("/at/mill/admin/stock")
-    inventory, _ = await tenant.node.read(rpc(ListInventory), tenant.node.context)
+    inventory = await tenant.node.read(rpc(ListInventory), tenant.node.context)
     assert [item["sku"] for item in inventory["listings"]] == ["P1"]
 
 

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.pickup_routes import service as pickup_routes
 from coopnode.modules.pickup_routes.service import PickupRouteTerms, PickupStop
@@ -112,16 +111,13 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         net.run_operation(name, rpc(AddListing), sku="flour", listing=listing, quantity_milli=10_000)
     net.run_operation(
         "hub",
-        lambda tx, context: (
-            None,
-            own_records.publish_records(tx, context, [(POLICY, b"pickup-route/bike", ROUTE_POLICY)]),
-        ),
+        lambda tx, context: own_records.publish_records(tx, context, [(POLICY, b"pickup-route/bike", ROUTE_POLICY)]),
     )
     net.offline.add("bert")
     hub, destination = net["hub"].member_id, point_north(15)
     stops = [[net[name].member_id, 1_000] for name in ("anna", "bert")]
 
-    def place_orders(tx: Transaction, context: NodeContext) -> tuple[list[bytes], PostCommit]:
+    def place_orders(tx: Transaction, context: NodeContext) -> list[bytes]:
         box, cart_id = MessageBox(tx, context), bytes(16)
         pickup_limit = PriceLimit(250, "EUR", "pick-up", collector_id=hub)
         thread_ids = [
@@ -134,7 +130,7 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         route_thread_id = buyer_automation.request_quote(
             box, hub, [("cargo bike", 1)], where, CUSTOMER, cart_id, price_limit=PriceLimit(500, "EUR")
         )
-        return [*thread_ids, route_thread_id], box.post_commit
+        return [*thread_ids, route_thread_id]
 
     first, second, route_order = post.execute("cara", place_orders)
 

@@ -42,7 +42,7 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
 
     context = bakery.node.context
     expert = next(response for response in context.require_membership().roster.current if response != context.member_id)
-    key = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))[0]["rfqs"][0]["key"]
+    key = context.database.read(lambda tx: rpc(ListRfqs)(tx, context))["rfqs"][0]["key"]
     thread_id = rfq_response.derive_response_thread_id(context.member_id, expert, key)
     member_id = RfqResponseRow(thread_id, context.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
     await bakery.node.write(lambda tx: tx.table(RfqResponseTable).save(member_id))

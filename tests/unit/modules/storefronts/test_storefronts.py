@@ -12,7 +12,6 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts import sections
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -396,10 +395,9 @@ def send_raw_message(
     """Send a message that a well-behaved node would not send."""
     party = messages.make_party_id(environment.net[to].member_id)
 
-    def write(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def write(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         mailbox.send(kind, body, thread_id=thread_id, to=[party])
-        return None, mailbox.post_commit
 
     environment.post.execute(name, write)
 

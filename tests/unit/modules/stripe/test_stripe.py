@@ -12,7 +12,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.stripe import account as stripe_account
 from coopnode.modules.stripe import gateway as stripe_gateway
 from coopnode.modules.stripe.models import StripeCallError
@@ -54,8 +53,8 @@ class CardShop:
     async def write(self, function: Callable[..., T], *args: Any) -> T:
         return self.context.write(function, *args)
 
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        return self.context.write(action)[0]
+    async def run_action(self, action: Callable[[Transaction], T]) -> T:
+        return self.context.write(action)
 
     async def poll(self, minutes: float = 31) -> None:
         """Let time pass, check the orders that are due, and deliver the resulting messages."""

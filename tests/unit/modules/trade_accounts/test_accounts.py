@@ -14,7 +14,6 @@ from nacl.signing import SigningKey
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.trade_accounts import accounts, handlers
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
@@ -62,9 +61,8 @@ def create_credentials(number: int) -> accounts.CompanyCredentials:
 
 
 def run_on_bert(env: OrderEnvironment, send: Callable[[MessageBox], object]) -> None:
-    def run(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
-        send(mailbox := MessageBox(tx, context))
-        return None, mailbox.post_commit
+    def run(tx: Transaction, context: NodeContext) -> None:
+        send(MessageBox(tx, context))
 
     env.post.execute("bert", run)
 

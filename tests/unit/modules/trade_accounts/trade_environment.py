@@ -6,7 +6,6 @@ import csv
 from typing import Any
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.rpc_schemas import GetCustomer, ListSuppliers, SetCustomerTerms
@@ -31,16 +30,14 @@ def open_account(
     """Have a member, or a company on its node, apply to a seller who approves. *terms* are fields of the row."""
     seller_id, customer_id = env.net[seller].member_id, company.customer_id if company else env.net[home].member_id
 
-    def apply(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def apply(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         accounts.send_application(mailbox, seller_id, DETAILS, company)
-        return None, mailbox.post_commit
 
-    def approve(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def approve(tx: Transaction, context: NodeContext) -> None:
         mailbox, account = MessageBox(tx, context), tx.table(TradeAccountTable).get(seller_id, customer_id)
         assert account is not None
         accounts.send_terms(mailbox, account._replace(**{"status": "approved", "currency": "EUR"} | terms))
-        return None, mailbox.post_commit
 
     env.post.execute(home, apply)
     env.post.execute(seller, approve)

@@ -276,7 +276,7 @@ async def test_suspended_member_loses_its_reservation(tmp_path: Path, monkeypatc
         proposal = await anna.node.execute(CreateProposal(title="Suspend Bert", effect=effect, window_ms=600_000))
 
         def is_open() -> bool:
-            view, _ = anna.context.database.read(rpc(GetProposal), anna.context, proposal=proposal.id)
+            view = anna.context.database.read(rpc(GetProposal), anna.context, proposal=proposal.id)
             return bool(view["state"] == "open")
 
         await wait_until(is_open, "for the vote to open")

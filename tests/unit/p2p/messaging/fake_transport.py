@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging import delivery, outbox
 from coopnode.p2p.messaging import relay as messaging_relay
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields
@@ -37,7 +36,7 @@ class FakeTransport:
             for name in names or tuple(self.net.members):
                 self.net.run_operation(name, _publish_contact, [f"http://{name}.test"])
 
-    def execute(self, name: str, action: Callable[..., tuple[Any, PostCommit]], /, **arguments: Any) -> Any:
+    def execute(self, name: str, action: Callable[..., Any], /, **arguments: Any) -> Any:
         """Run an operation on one node, then deliver all resulting messages."""
         result = self.net.run_operation(name, action, **arguments)
         self.deliver_all()
@@ -87,9 +86,9 @@ class FakeTransport:
         """Pass envelopes to a node's message box."""
         context = self.net[name].context
 
-        def receive_envelopes(tx: Transaction, _: NodeContext) -> tuple[list[tuple[str, bytes]], PostCommit]:
+        def receive_envelopes(tx: Transaction, _: NodeContext) -> list[tuple[str, bytes]]:
             mailbox = MessageBox(tx, context)
-            return mailbox.receive(envelopes, from_relay=fetched), mailbox.post_commit
+            return mailbox.receive(envelopes, from_relay=fetched)
 
         return self.net.run_operation(name, receive_envelopes)
 
@@ -102,7 +101,7 @@ class FakeTransport:
         """Run the maintenance that a running node performs every minute."""
         for name in names or tuple(self.net.get_online_names()):
             self.net.run_operation(name, _publish_contact, [f"http://{name}.test"])
-            self.net.run_operation(name, lambda tx, context: (None, delivery.run_message_maintenance(tx, context)))
+            self.net.run_operation(name, lambda tx, context: delivery.run_message_maintenance(tx, context))
 
     def _deliver_batch(self, name: str, context: NodeContext, batch: DeliveryBatch) -> None:
         recipient = next(other for other, shop in self.net.members.items() if shop.member_id == batch.member_id)
@@ -130,5 +129,5 @@ class FakeTransport:
                     self.acknowledged.add((item.fields["message_id"], receiver))
 
 
-def _publish_contact(tx: Transaction, context: NodeContext, urls: list[str]) -> tuple[None, PostCommit]:
-    return None, context.publish_contact(tx, urls, build_messaging_fields(tx, context))
+def _publish_contact(tx: Transaction, context: NodeContext, urls: list[str]) -> None:
+    context.publish_contact(tx, urls, build_messaging_fields(tx, context))

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar, cast
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.p2p.messaging.http_transport import RELAY_FETCH_PATH
@@ -33,8 +32,8 @@ class FakeHost:
     async def read(self, function: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         return self.context.database.read(function, *args, **kwargs)
 
-    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
-        return self.context.write(action)[0]
+    async def run_action(self, action: Callable[[Transaction], T]) -> T:
+        return self.context.write(action)
 
     async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
         return self.context.write(function)

@@ -74,7 +74,7 @@ def test_message_waits_if_recipient_has_no_encryption_key(market: OrderEnvironme
     net.sync_blocks()
     net.connect("cora")
     context = net["cora"].context
-    net.run_operation("cora", lambda tx, _: (None, context.publish_contact(tx, ["http://cora.test"])))
+    net.run_operation("cora", lambda tx, _: context.publish_contact(tx, ["http://cora.test"]))
     message = make_message(net["anna"], net["cora"], bytes(16), {"event": "comment", "text": "x"})
 
     def enqueue(tx: Transaction) -> None:

@@ -170,8 +170,8 @@ def test_resend_request_is_honored_after_crash(market: OrderEnvironment) -> None
     (recall,) = bert.database.read(recovery.load_recovery_requests)
     assert recall[0] == market.net["anna"].member_id
     bert.write(lambda tx: tx.meta.set_int(f"recovery_request/{recall[0].hex()}", 0))
-    assert bert.write(recovery.serve_recovery_requests, bert, [recall]).has_outgoing_messages
-    assert not bert.write(recovery.serve_recovery_requests, bert, [recall]).has_outgoing_messages, (
+    assert bert.commit(recovery.serve_recovery_requests, bert, [recall])[1].has_outgoing_messages
+    assert not bert.commit(recovery.serve_recovery_requests, bert, [recall])[1].has_outgoing_messages, (
         "a request is answered only once"
     )
 

@@ -81,7 +81,7 @@ async def publish(live_node: LiveNode, count: int, first: int = 0) -> None:
 
     def publish_rows(tx: Transaction) -> Any:
         tx.pending_edits.add(rows)
-        return None, live_node.context.publish(tx)
+        live_node.context.publish(tx)
 
     await live_node.node.run_action(publish_rows)
 
@@ -121,7 +121,7 @@ async def test_scoped_node_stores_its_scope_and_light_node_no_products(tmp_path:
             {STOCK},
             anna.get_roots()[anna.context.member_id],
         )
-        status, _ = bert_node.context.database.read(rpc(GetStatus), bert_node.context)
+        status = bert_node.context.database.read(rpc(GetStatus), bert_node.context)
         assert status["replication"] | {"database_bytes": 0} == {
             "mode": "scoped",
             "members": ["anna"],
@@ -332,7 +332,8 @@ def publish_changes(tx: Transaction, context: NodeContext, number: int) -> bytes
     """Publish `number` changed listings and return the signed head."""
     context.publisher.force_ready(tx, context.membership)
     tx.pending_edits.add([listing_record(f"A-{index:05d}", f"Changed {index}") for index in range(number)])
-    (published,) = context.publish(tx).published
+    context.publish(tx)
+    (published,) = tx.take_post_commit().published
     return published.head.signed.to_bytes()
 
 

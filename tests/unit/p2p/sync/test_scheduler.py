@@ -468,7 +468,7 @@ async def test_head_with_wrong_record_count_is_reported_as_author_fault(scenario
     peer = await scenario.add_peer("bert", scenario.serve)
     await scenario.announce_head(peer)
     await wait_until(lambda: scenario.is_synced, "for the catalog, which is stored anyway")
-    status = (await scenario.anna.node.read(rpc(GetStatus), scenario.anna.context))[0]
+    status = await scenario.anna.node.read(rpc(GetStatus), scenario.anna.context)
     (fault,) = status["faults"]
     assert fault["member"] == scenario.author.member_id.hex()
     assert f"declares {RECORDS + 1} records" in fault["reason"]

@@ -126,9 +126,7 @@ def test_number_of_discounts_is_limited(order_env: OrderEnvironment) -> None:
     rule = {"name": "x", "audience": "members", "discount_bp": 5_000}
     rows = [(DISCOUNT, f"{number:04}".encode(), {**rule, "skus": ["salt"]}) for number in range(MAX_DISCOUNT_RULES)]
     excess = (DISCOUNT, b"9999", rule)
-    order_env.net.run_operation(
-        "anna", lambda tx, context: (None, own_records.publish_records(tx, context, [*rows, excess]))
-    )
+    order_env.net.run_operation("anna", lambda tx, context: own_records.publish_records(tx, context, [*rows, excess]))
     assert "discount_name" not in get_member_price(order_env), "the rule beyond the limit is ignored"
     with pytest.raises(InvalidInputError, match="Remove one first"):
         set_discount(order_env)

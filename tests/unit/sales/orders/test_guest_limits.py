@@ -11,7 +11,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_party_id
@@ -120,11 +119,10 @@ def test_only_confirmation_on_the_sellers_own_site_raises_the_limit(env: OrderEn
         context.config = replace(context.config, smtp_server="mail.example.org")
         order = order_as_guest(env, 7, host=host, token="token")
 
-        def confirm(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+        def confirm(tx: Transaction, context: NodeContext) -> None:
             checkout_id = checkout.hash_access_token("token")
             email_consent.confirm_subscription(tx, EmailSubscription(checkout_id, ""))
             notifications.review_confirmed_checkout(tx, checkout_id)
-            return None, PostCommit()
 
         env.post.execute(host, confirm)
         pass_days(env, 0)
@@ -189,10 +187,9 @@ def test_buyer_cannot_use_up_the_sellers_messages(env: OrderEnvironment, monkeyp
     monkeypatch.setattr(seller_automation, "MAX_QUOTES_PER_ORDER", 3)
     order = env.buy(("ten", 1), price_limit=None)
 
-    def request_again(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def request_again(tx: Transaction, context: NodeContext) -> None:
         mailbox, body = MessageBox(tx, context), {"event": "request_quote", "items": [["ten", 1]]}
         mailbox.send("order", body, thread_id=bytes.fromhex(order), to=[make_party_id(env.net["anna"].member_id)])
-        return None, mailbox.post_commit
 
     for status in ("quoted", "quoted", "rejected"):
         env.post.execute("bert", request_again)

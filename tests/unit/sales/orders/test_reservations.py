@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import ListInventory, SetStock
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
@@ -134,12 +133,11 @@ def test_completed_order_has_no_reservation_cooldown(order_env: OrderEnvironment
         order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS)
 
 
-def repeat_quote_request(tx: Transaction, context: NodeContext, order: str) -> tuple[None, PostCommit]:
+def repeat_quote_request(tx: Transaction, context: NodeContext, order: str) -> None:
     box, thread_id = MessageBox(tx, context), bytes.fromhex(order)
     first = box.load_thread(thread_id).first_message
     assert first is not None
     box.send(first.kind, first.body, thread_id=thread_id, to=first.recipients)
-    return None, box.post_commit
 
 
 def test_cancelled_and_returned_items_are_restocked_once(order_env: OrderEnvironment) -> None:
@@ -183,9 +181,9 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
     """The same rules apply although both sides of the guest's order are on one node."""
     context = order_env.net["anna"].context
 
-    def order_as_guest(tx: Transaction, _: NodeContext) -> tuple[bytes, PostCommit]:
+    def order_as_guest(tx: Transaction, _: NodeContext) -> bytes:
         box, agreed = MessageBox(tx, context), PriceLimit(1_000, "EUR")
-        thread_id = buyer_automation.request_quote(
+        return buyer_automation.request_quote(
             box,
             context.member_id,
             [("flour", 1)],
@@ -195,7 +193,6 @@ def test_guest_and_member_cannot_both_get_the_last_unit(order_env: OrderEnvironm
             seat=buyer_automation.GUEST_SEAT,
             price_limit=agreed,
         )
-        return thread_id, box.post_commit
 
     guest_order, member_order = order_env.net.run_operation("anna", order_as_guest), order_env.buy(("flour", 1))
     assert order_env.view_order("anna", guest_order.hex())["status"] == "accepted"

@@ -7,7 +7,6 @@ from stdnum import iso11649
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.payments import references
@@ -29,9 +28,9 @@ def order(shop: OrderEnvironment) -> str:
 def record(
     shop: OrderEnvironment, order: str, payment_id: str, amount_minor: int, currency: str = "EUR", by: str = "anna"
 ) -> PaymentOutcome:
-    def action(tx: Transaction, context: NodeContext) -> tuple[PaymentOutcome, PostCommit]:
+    def action(tx: Transaction, context: NodeContext) -> PaymentOutcome:
         mailbox, payment = MessageBox(tx, context), ReportedTransaction(payment_id, amount_minor, currency, "transfer")
-        return record_payment(mailbox, bytes.fromhex(order), payment), mailbox.post_commit
+        return record_payment(mailbox, bytes.fromhex(order), payment)
 
     return PaymentOutcome(shop.post.execute(by, action))
 

@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout
@@ -51,11 +50,11 @@ async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
         yield await log_in_admin(node)
 
 
-def place_guest_order(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+def place_guest_order(tx: Transaction, context: NodeContext) -> str:
     """Place a guest order with this node's own member."""
     share = SellerOrderDraft(context.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
-    _, post_commit = checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
-    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex(), post_commit
+    checkout.check_out(tx, context, ORDER_TOKEN, [share], CUSTOMER, {})
+    return checkout.list_checkout_orders(tx, ORDER_TOKEN)[0].thread_id.hex()
 
 
 async def create_order(node: RunningNode) -> str:

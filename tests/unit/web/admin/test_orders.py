@@ -12,7 +12,6 @@ import pytest
 from lxml import html
 
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.rfqs.rpc_schemas import QuoteRfq, SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer_automation
@@ -209,12 +208,12 @@ async def test_saved_reply_prefills_the_message(anna: AdminSession, orders: list
 async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> None:
     hub, anna = market.net["bert"].member_id, market.net["anna"].member_id
 
-    def request_quote(tx: Transaction, context: NodeContext) -> tuple[str, PostCommit]:
+    def request_quote(tx: Transaction, context: NodeContext) -> str:
         mailbox, price_limit = MessageBox(tx, context), PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
         thread_id = buyer_automation.request_quote(
             mailbox, anna, [("salt", 1)], {}, {}, b"b" * 16, price_limit=price_limit
         )
-        return thread_id.hex(), mailbox.post_commit
+        return thread_id.hex()
 
     order = market.post.execute("bert", request_quote)
     market.send_event("anna", order, "accept")

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from coopnode.core.post_commit import PostCommit
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -201,7 +200,7 @@ async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
     members = await member_ids(shop)
     share = SellerOrderDraft(bytes.fromhex(members[CORNER]), (("tin", 1),), None)
 
-    def buy(tx: Transaction) -> tuple[bool, PostCommit]:
+    def buy(tx: Transaction) -> bool:
         return cart_checkout.check_out(
             tx, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer_automation.MEMBER_SEAT
         )

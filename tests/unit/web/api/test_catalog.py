@@ -598,7 +598,7 @@ async def test_every_field_and_problem_type_is_documented(solo_node: RunningNode
 async def wait_until_open(node: RunningNode, poll: str) -> None:
     """Let the only member finalize the block that opens a poll."""
     for _ in range(5):
-        await node.node.run_action(lambda tx: (None, node.node.context.process_pending(tx)))
+        await node.node.run_action(lambda tx: node.node.context.process_pending(tx))
     assert (await node.json(f"/api/v1/proposals/{poll}"))["state"] == "open"
 
 

@@ -27,7 +27,7 @@ def four_members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> InMemory
     set_initial_policy(monkeypatch, {"publicity": "public"})
     net.create_coop(*MEMBER_NAMES)
     for name in MEMBER_NAMES:
-        net.run_operation(name, lambda tx, context: (None, context.publish_contact(tx, [])))
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, []))
     return net
 
 

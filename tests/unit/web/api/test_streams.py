@@ -127,7 +127,7 @@ async def test_changes_are_streamed_and_replayed_on_reconnect(node: RunningNode)
     async with asyncio.timeout(20), subscribe(node, first) as changes:
         assert [(await anext(changes))[1].kind for _ in range(2)] == ["listing", "listing"]
         for _ in range(5):
-            await node.node.run_action(lambda tx: (None, node.node.context.process_pending(tx)))
+            await node.node.run_action(lambda tx: node.node.context.process_pending(tx))
     assert poll
 
 
@@ -147,7 +147,7 @@ async def test_new_block_announces_the_polls_it_opens(tmp_path: Path) -> None:
     async with running_node(shop) as node, asyncio.timeout(30), subscribe(node) as changes:
         poll = await node.perform(rpc(CreateProposal), title="Van", window_ms=60_000)
         for _ in range(5):
-            await node.node.run_action(lambda tx: (None, node.node.context.process_pending(tx)))
+            await node.node.run_action(lambda tx: node.node.context.process_pending(tx))
         (_, vote), (_, block) = await anext(changes), await anext(changes)
     assert vote == ChangeEventSchema(kind="poll", proposal=poll["id"], title="Van")
     assert (block.kind, block.block) == ("block", 1)

@@ -11,7 +11,6 @@ from typing import Any
 import aiohttp
 import pytest
 
-from coopnode.core.post_commit import PostCommit
 from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
@@ -253,10 +252,9 @@ async def count_personal_data(shop: RunningNode) -> int:
 
 
 async def run_retention(shop: RunningNode) -> None:
-    def apply_retention(tx: Transaction) -> tuple[None, PostCommit]:
+    def apply_retention(tx: Transaction) -> None:
         mailbox = MessageBox(tx, shop.node.context)
         guest_retention.purge_expired_guests(mailbox)
-        return None, mailbox.post_commit
 
     await shop.node.run_action(apply_retention)
 

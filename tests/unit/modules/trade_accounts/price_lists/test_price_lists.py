@@ -11,7 +11,6 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.core.post_commit import PostCommit
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.price_lists import delivery
@@ -198,10 +197,9 @@ def test_group_shares_one_copy_and_follows_the_trade_account(company: CompanyEnv
     assert (count_rows(env, "bert", "price_list_lines"), count_rows(env, "bert", "price_list_messages")) == (1, 2)
     company.buy_flour(ADMIN, 2)
 
-    def suspend(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def suspend(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         accounts.send_terms(mailbox, account._replace(status="suspended"))
-        return None, mailbox.post_commit
 
     env.post.execute("anna", suspend)
     assert (show(env)["price"]["minor"], show(env, customer_id=customer_id)["price"]["minor"]) == (190, 250)
@@ -214,10 +212,9 @@ def test_prices_move_with_the_company(company: CompanyEnvironment) -> None:
     trade_environment.open_account(env, company=get_credentials(company))
     import_list(env, FLOUR, customers=[customer_id.hex()])
 
-    def announce(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    def announce(tx: Transaction, context: NodeContext) -> None:
         mailbox = MessageBox(tx, context)
         accounts.announce_move(mailbox, env.net["anna"].member_id, get_credentials(company, moves=1))
-        return None, mailbox.post_commit
 
     env.post.execute("cora", announce)
     assert [show(env, node, customer_id)["price"]["minor"] for node in ("bert", "cora", "anna")] == [190, 250, 250]

@@ -5,16 +5,26 @@ A running node does it right after the commit; otherwise it happens at the next 
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from coopnode.core.publisher import PublishedHead
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.p2p.items import GossipItem
+from coopnode.storage.trie.collections import CollectionChanges
+
+
+@dataclass(frozen=True, slots=True)
+class PublishedHead:
+    """A newly signed catalog version (head) and its changes."""
+
+    head: SignedHead
+    changed: Mapping[str, CollectionChanges]
+    change_seq: int
 
 
 @dataclass(slots=True)
 class PostCommit:
-    """The follow-up work produced by a transaction."""
+    """The follow-up work that a transaction collects in `Transaction.post_commit`."""
 
     items: list[GossipItem] = field(default_factory=list)
     """Newly accepted gossip items from other members."""
