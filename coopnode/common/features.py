@@ -105,7 +105,9 @@ class Module(Manifest):
     collections: Sequence[str] = ()
     """Catalog collections. It is active as soon as any member publishes a record in one."""
     order_fields: Sequence[str] = ()
-    """Fields of order events that enable it."""
+    """Fields of an order's requests, quote or payment method that enable it; `buyer:name` does so on one side only."""
+    order_texts: Sequence[Message] = ()
+    """What it writes in order events by itself. These are translated by exact match, and not resent after a restore."""
     is_configured: Callable[[NodeConfig, DataDirectory], bool] = lambda _config, _data_dir: False
     """Whether settings or files outside the database call for it, which enables it when the node starts."""
     menu: Sequence[MenuEntry] = ()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
+from coopnode.common import features
 from coopnode.common.features import get_modules
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.companies import notifications as company_emails
@@ -26,10 +27,12 @@ from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
+from coopnode.sales import hooks
 from coopnode.sales.amendments.drafts import REPRICED_MESSAGE
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.guests import expiry, limits
 from coopnode.sales.guests import messages as guest_messages
+from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import (
     buyer_automation,
@@ -44,6 +47,7 @@ from coopnode.sales.orders.loading import load_customer as load_customer
 from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
 from coopnode.sales.payments import status as payment_status
 from coopnode.sales.shipping import delivery_days
+from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
@@ -92,6 +96,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         if get_party_member_id(party) == context.member_id
     ]
     for side, member_id in sides:
+        _enable_modules(tx, order, side)
         _index_order(mailbox, thread_id, order, side, member_id)
     legal_texts.archive_quoted_texts(mailbox, order)
     treasury_reporting.record_order_sales(mailbox, thread_id, order)
@@ -124,8 +129,18 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             advance(mailbox, thread_id, order)
             if side is OrderSide.BUYER:
                 group_buy_service.handle_bulk_order(mailbox, order)
+                hooks.advance_order.run_until_result(tx, LocalOrder(mailbox, thread_id, order, side))
         except ProtocolError as error:  # the thread is full; do not block other orders
             log.warning("Skipping automatic handling of order %s: %s", thread_id.hex(), error.detail)
+
+
+def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None:
+    """Enable the modules that an order needs. After a restore, it can arrive before any other of their data."""
+    parts = (order.history[0].message.body, order.request, order.quote, order.payment_method)
+    fields = {name for part in parts for name in part or ()}
+    for module in features.get_modules().values():
+        if any(name.removeprefix(f"{side}:") in fields for name in module.order_fields):
+            tx.modules.enable(module)
 
 
 def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -208,29 +223,29 @@ def _index_order(
         integration_events.publish_sale_events(mailbox, thread_id, order, previous)
         balances.index_order(mailbox, thread_id, order)
         delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
-    tx.orders.save(
-        OrderRow(
-            thread_id,
-            side_name,
-            counterparty,
-            expiry.get_shown_status(order).value,
-            order.number,
-            ", ".join(titles)[:MAX_TITLE_CHARS],
-            order.total.total_minor,
-            order.currency,
-            get_next_action(order, side),
-            now_ms if previous is None else previous.created_at_ms,
-            tx.messages.get_last_activity_ms(thread_id),
-            group_buy_checkout_id or (checkout_id if side is OrderSide.BUYER else None),
-            customer.name if side is OrderSide.SELLER else "",
-            order.buyer[-1] != 0,
-            notified_count,
-            payment_status.get_payment_status(order),
-            payment_status.get_due_ms(order),
-            (order.quote or {}).get("payment_reference", ""),
-            own_event_count=sum(event.side is side for event in order.history),
-        )
+    row = OrderRow(
+        thread_id,
+        side_name,
+        counterparty,
+        expiry.get_shown_status(order).value,
+        order.number,
+        ", ".join(titles)[:MAX_TITLE_CHARS],
+        order.total.total_minor,
+        order.currency,
+        get_next_action(order, side),
+        now_ms if previous is None else previous.created_at_ms,
+        tx.messages.get_last_activity_ms(thread_id),
+        group_buy_checkout_id or (checkout_id if side is OrderSide.BUYER else None),
+        customer.name if side is OrderSide.SELLER else "",
+        order.buyer[-1] != 0,
+        notified_count,
+        payment_status.get_payment_status(order),
+        payment_status.get_due_ms(order),
+        (order.quote or {}).get("payment_reference", ""),
+        own_event_count=sum(event.side is side for event in order.history),
     )
+    tx.orders.save(row)
+    hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
     if side is OrderSide.BUYER and checkout_id is not None:
         for hook in PURCHASE_HOOKS:
             hook(mailbox, thread_id, order, checkout_id)

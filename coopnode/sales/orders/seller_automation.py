@@ -28,10 +28,12 @@ from coopnode.protocol.orders.group_buys import GROUP_BUY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
+from coopnode.sales import hooks
 from coopnode.sales.amendments import repricing
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import blocklist, expiry, limits
 from coopnode.sales.guests import messages as guest_messages
+from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.invoices import issuing
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import customers, loading, notifications, offers, pricing, reservations
@@ -57,10 +59,10 @@ AUTOMATIC_MESSAGES = frozenset(
 
 def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Take any automatic seller-side action that the order's state requires."""
-    context = mailbox.context
+    context, sale = mailbox.context, LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
     advance_counters(mailbox.tx, order)
     stripe_account.watch_order(mailbox, thread_id, order)
-    if _end_order(mailbox, thread_id, order):
+    if _end_order(mailbox, thread_id, order) or hooks.take_over_sale.run_until_result(mailbox.tx, sale):
         return
     if GROUP_BUY in group_buy_queries.get_initial_request(order) and group_buy_service.handle_share(
         mailbox, thread_id, order
@@ -106,6 +108,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         _send_event(mailbox, thread_id, order, payment)
         return
     balances.report_order(mailbox, thread_id)
+    if hooks.advance_order.run_until_result(mailbox.tx, sale):
+        return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     details_email.queue_details(mailbox, thread_id, order)
     commissions.report_commission(mailbox, thread_id, order)
