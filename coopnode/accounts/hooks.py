@@ -1,0 +1,37 @@
+"""The hooks through which modules take part in buyer accounts. Those for erasure are in `sales.guests.hooks`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from coopnode.core.context import NodeContext
+from coopnode.core.hooks import Hook
+from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserRow
+
+
+@dataclass(frozen=True, slots=True)
+class BusinessBuyer:
+    """An organization for which a visitor buys, and whose confidential prices they may see."""
+
+    account_id: int
+    """The buyer account with the addresses and lists that its users share."""
+    customer_id: bytes
+    """The key by which sellers know it."""
+    name: str
+    can_edit_lists: bool = False
+    checkout_extension: str = ""
+    """The name of the `web.shop.checkout.CheckoutExtension` that places its orders."""
+    transfer_path: str = ""
+    """The page that replaces the checkout, if the visitor hands their cart to another system."""
+
+
+@Hook
+def find_business(tx: Transaction, context: NodeContext, token: str, user: BuyerUserRow | None) -> BusinessBuyer | None:
+    """Return for whom the visitor with the buyer cookie *token* buys. *user* is None unless that signs them in."""
+
+
+@Hook
+def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> Mapping[str, object]:
+    """Return what the module stores about a buyer, as further fields of their JSON export."""
