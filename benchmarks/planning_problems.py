@@ -8,6 +8,7 @@ from __future__ import annotations
 from math import hypot
 from random import Random
 
+from coopnode.common.distances import TravelMatrix
 from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
     ItemDemand,
@@ -17,7 +18,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     SupplyPriceTier,
     TravelCosts,
-    TravelMatrix,
 )
 
 COSTS = TravelCosts(per_km_minor=30, per_hour_minor=1000, per_stop_minor=100)

@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+from coopnode.common.distances import TravelMatrix
 from coopnode.modules.shopping.planner.problem import (
     ItemDemand,
     PlannerShop,
@@ -22,7 +23,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     SupplyPriceTier,
     TravelCosts,
-    TravelMatrix,
 )
 
 SHORTAGE_PENALTY_MINOR = 1_000_000

@@ -4,14 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
 from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.storage import Transaction
 
 MIN_ID_PREFIX_LENGTH = 4
 """Minimum number of ID characters accepted as input."""
 MAX_LISTED_MATCHES = 5
+
+
+def resolve_current_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    """Resolve a name or ID prefix to the ID of a current member. Raises NotFoundError or InvalidInputError."""
+    catalog, roster = CatalogReader(tx, context), context.require_membership().roster
+    members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
+    return resolve_member(text, members, "coopnode coop roster")
 
 
 def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command: str) -> bytes:

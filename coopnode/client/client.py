@@ -30,6 +30,7 @@ from coopnode.catalog.schemas import (
 from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
 from coopnode.common.errors import NodeError
 from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.modules.goal_rooms.endpoints import ROOM, ROOM_ACTION, ROOM_OPEN
 from coopnode.modules.goal_rooms.schemas import (
     OpenRoomRequest,
     OpenRoomResponse,
@@ -37,7 +38,9 @@ from coopnode.modules.goal_rooms.schemas import (
     RoomActionResponse,
     RoomResponse,
 )
+from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
+from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
 from coopnode.modules.storefronts.schemas import StorefrontDetailResponse, StorefrontListResponse
 from coopnode.sales.legal.schemas import LegalTextsResponse
 from coopnode.sales.schemas import (
@@ -95,19 +98,19 @@ class ApiClient(HttpTransport):
 
     def list_storefronts(self, member: str) -> StorefrontListResponse:
         """Return a member's storefronts (curated shop pages that can include other members' products)."""
-        return self.get(endpoints.STOREFRONTS, member=member)
+        return self.get(STOREFRONTS, member=member)
 
     def get_storefront(self, member: str, key: str) -> StorefrontDetailResponse:
         """Return a storefront (a member's curated shop page) with its sections and products."""
-        return self.get(endpoints.STOREFRONT, member=member, storefront=key)
+        return self.get(STOREFRONT, member=member, storefront=key)
 
     def match_shopping_list(self, request: ListMatchRequest) -> ListMatchResponse:
         """Find sellers for the items on a shopping list."""
-        return self.post(endpoints.SHOPPING_LIST_MATCH, request)
+        return self.post(SHOPPING_LIST_MATCH, request)
 
     def plan_trip(self, request: TripPlanRequest) -> TripPlanResponse:
         """Plan where to buy the items on a shopping list. Returns alternative plans, the requested kind first."""
-        return self.post(endpoints.SHOPPING_LIST_PLAN, request)
+        return self.post(SHOPPING_LIST_PLAN, request)
 
     def estimate_cart(self, request: CartEstimateRequest) -> CartEstimateResponse:
         """Estimate the cost of a multi-seller cart."""
@@ -130,15 +133,15 @@ class ApiClient(HttpTransport):
 
         Save the returned `access_token`: it is the only way into the room.
         """
-        return self.post(endpoints.ROOM_OPEN, request)
+        return self.post(ROOM_OPEN, request)
 
     def get_room(self, access_token: str) -> RoomResponse:
         """Return a goal room (a private project-planning space) as its guest sees it."""
-        return self.get(endpoints.ROOM, access_token=access_token)
+        return self.get(ROOM, access_token=access_token)
 
     def submit_room_action(self, access_token: str, request: RoomActionRequest) -> RoomActionResponse:
         """Perform an action as the guest of a goal room (a private project-planning space)."""
-        return self.post(endpoints.ROOM_ACTION, request, access_token=access_token)
+        return self.post(ROOM_ACTION, request, access_token=access_token)
 
     def list_rfqs(self) -> Iterator[RfqSchema]:
         """Yield members' requests for quotation, newest first."""

@@ -84,3 +84,12 @@ def get_query_schemas(request_type: type[ApiRequest]) -> dict[str, dict[str, Any
 def to_json(value: Json | msgspec.Struct) -> str:
     """Encode a payload as JSON."""
     return msgspec.json.encode(value).decode()
+
+
+LatLonText = Annotated[
+    str,
+    Meta(
+        pattern=r"^(-?[0-9]{1,2}(\.[0-9]{1,7})?,-?[0-9]{1,3}(\.[0-9]{1,7})?)?$",
+        description="Latitude and longitude: 52.52,13.405.",
+    ),
+]

@@ -12,8 +12,16 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, field
 
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
-from coopnode.common.schemas import ApiRequest, ApiResponse, Count, HexHash, MemberId, TimestampMs, describe_field
-from coopnode.modules.shopping.schemas import LatLonText
+from coopnode.common.schemas import (
+    ApiRequest,
+    ApiResponse,
+    Count,
+    HexHash,
+    LatLonText,
+    MemberId,
+    TimestampMs,
+    describe_field,
+)
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.sales.legal.schemas import LegalTextVersion

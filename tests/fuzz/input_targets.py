@@ -39,7 +39,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import KIB, MIB
 from coopnode.sales.cart import models as cart_models
 from coopnode.web.api import routing
-from coopnode.web.api.endpoints import ENDPOINTS
+from coopnode.web.api.endpoints import list_endpoints
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget
 from tests.unit.catalog.builders import SearchHarness
 
@@ -185,7 +185,7 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
     {"action": "save_task", "data": {"title": "Measure", "hours": "2"}},
 )
 _MEMBER_NAMES = json.dumps({"members": [{"member": _MEMBER, "name": "Anna"}] * 3}).encode()
-_REQUEST_TYPES = tuple(item.body_type for item in ENDPOINTS if item.body_type is not None)
+_REQUEST_TYPES = tuple(item.body_type for item in list_endpoints() if item.body_type is not None)
 _UNUSED: Any = SimpleNamespace(resume_reading=lambda **_: None)
 """The connection and event loop of a stream that already has all its data."""
 

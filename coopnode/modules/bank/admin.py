@@ -29,9 +29,9 @@ from coopnode.modules.bank.rpc_schemas import (
     ReopenBankTransaction,
     TransactionStatus,
 )
-from coopnode.modules.goal_rooms.forms import download_response
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     read_posted_form,
 )

@@ -33,4 +33,8 @@ MODULE = Module(
     messages={"handlers": ["room"]},
     admin_routes={"admin": ["/admin/calendar", "/admin/rooms"]},
     menu=[MenuEntry("purchasing", Message("Goals"), "/admin/rooms", "purchasing:read")],
+    providers={
+        "api_endpoints": {"goal_rooms": "endpoints:ENDPOINTS"},
+        "notification": {"room": "emails:build_notification"},
+    },
 )

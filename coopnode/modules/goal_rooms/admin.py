@@ -37,6 +37,7 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/rooms"
 
@@ -170,7 +171,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def download_calendar(request: web.Request) -> web.StreamResponse:
         """Download a goal room's due dates as iCalendar."""
         text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
-        return goal_room_forms.download_response(text, "plan.ics", calendar.MEDIA_TYPE)
+        return download_response(text, "plan.ics", calendar.MEDIA_TYPE)
 
     async def reset_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
         """Replace the member's private calendar URL, invalidating the old one."""

@@ -14,13 +14,13 @@ from aiohttp import web
 from coopnode.modules.goal_rooms import calendar as room_calendar
 from coopnode.modules.goal_rooms import guest_links
 from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms.endpoints import ROOM, ROOM_ACTION, ROOM_OPEN
 from coopnode.modules.goal_rooms.rpc_schemas import GetRoom, PerformRoomAction
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, RoomActionRequest
 from coopnode.modules.goal_rooms.tables import RoomGuestRow
-from coopnode.modules.shopping.api import no_store_json_response
 from coopnode.node.runtime import NodeRuntime
-from coopnode.web.api import catalog, endpoints
-from coopnode.web.api.routing import bind_operation, parse_json_body
+from coopnode.web.api import catalog
+from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.services.checkout import CheckoutService
 
 
@@ -67,9 +67,9 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         catalog.require_coop(node)
         return _calendar_response(await node.read(room_calendar.render_member_calendar, node.context, access_token))
 
-    yield from bind_operation(endpoints.ROOM_OPEN, create_room)
-    yield from bind_operation(endpoints.ROOM, get_room)
-    yield from bind_operation(endpoints.ROOM_ACTION, post_action)
+    yield from bind_operation(ROOM_OPEN, create_room)
+    yield from bind_operation(ROOM, get_room)
+    yield from bind_operation(ROOM_ACTION, post_action)
     yield web.get("/room/{access_token}/plan.ics", get_room_calendar)
     yield web.get("/calendar/{access_token}.ics", get_member_calendar)
 

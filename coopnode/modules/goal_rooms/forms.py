@@ -36,6 +36,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     MultipartBody,
 )
@@ -204,12 +205,6 @@ def redirect_to_result(base_path: str, tab: str, result: object = None) -> web.R
     if isinstance(result, RoomInvitation) and result.access_token:
         return see_other(base_path, tab=tab, link=str(result.seat))
     return see_other(base_path) if tab == TABS[0] else see_other(base_path, tab=tab)
-
-
-def download_response(text: str, name: str, media_type: str) -> web.Response:
-    """Return text as a file download."""
-    headers = {"Content-Type": media_type, "Content-Disposition": f'attachment; filename="{name}"'}
-    return web.Response(body=text.encode(), headers=headers | {"Cache-Control": "no-store"})
 
 
 def export_response(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> web.Response:

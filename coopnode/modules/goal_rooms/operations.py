@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 from msgspec import structs
 
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
@@ -42,7 +43,6 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import TASK, ChangeKind, RoomHistoryAccess, RoomRole
@@ -235,7 +235,7 @@ def _check_guest_name(name: str, taken_names: Iterable[str]) -> None:
 
 def _identify_member(mailbox: MessageBox, text: str, taken_names: Iterable[str]) -> tuple[bytes, str]:
     """Return a member's party ID and a name that no other participant has."""
-    member_id = resolve_member(mailbox.tx, mailbox.context, " ".join(text.split()))
+    member_id = resolve_current_member(mailbox.tx, mailbox.context, " ".join(text.split()))
     name = CatalogReader(mailbox.tx, mailbox.context).get_member_name(member_id)
     if name.casefold() in map(str.casefold, taken_names):  # Members choose their own names.
         name = f"{name} ({member_id.hex()[:ID_SUFFIX_LENGTH]})"

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from msgspec import structs
 
 from coopnode.catalog import publication_status
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
@@ -33,7 +34,6 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 )
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import ArchivedTestimonialRow, GoalRoomTable
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
@@ -210,7 +210,7 @@ def list_testimonials(tx: Transaction, context: NodeContext, request: ListTestim
     """Return this member's testimonials, published or not, or the published ones of another member."""
     catalog = CatalogReader(tx, context)
     if request.member.strip():
-        member_id = resolve_member(tx, context, request.member)
+        member_id = resolve_current_member(tx, context, request.member)
         published = testimonials.serialize_published_testimonials(tx, context, catalog, member_id)
         listed = [ListedTestimonial(**structs.asdict(view)) for view in published]
     else:

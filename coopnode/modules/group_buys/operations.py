@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
@@ -31,7 +32,6 @@ from coopnode.modules.group_buys.rpc_schemas import (
     LeaveGroupBuy,
     ListGroupBuys,
 )
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_VALUE_BYTES
@@ -56,7 +56,7 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
     """Start a group buy for some of another member's listings."""
     context.require_member()
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    supplier = resolve_member(tx, context, request.member)
+    supplier = resolve_current_member(tx, context, request.member)
     if supplier == context.member_id:
         raise InvalidInputError("You cannot open a group buy for your own product. Add price tiers instead.")
     if not 1 <= request.days <= MAX_OPEN_DAYS:

@@ -17,10 +17,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.visibility import load_visibility
+from coopnode.common.distances import GeoPointE7
 from coopnode.core.context import NodeContext
 from coopnode.modules.pickup_routes import service as pickup_routes
 from coopnode.modules.pickup_routes.service import PickupRoute, PickupRouteTerms
-from coopnode.modules.shopping.planner.distances import GeoPointE7
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
 from coopnode.sales.cart.estimate import SellerEstimate

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.common.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.core.context import NodeContext
-from coopnode.modules.shopping.planner.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.protocol import allocation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

@@ -16,4 +16,5 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Quotes"), "/admin/rfqs/quotes", "purchasing:read"),
         MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read"),
     ],
+    providers={"notification": {"rfq": "emails:build_notification"}},
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.money import parse_price_input, parse_quantity_input, parse_tax_rate_input
 from coopnode.core.context import NodeContext
@@ -19,7 +20,6 @@ from coopnode.modules.rfqs.rpc_schemas import (
     RfqView,
     SendRfq,
 )
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -38,7 +38,7 @@ MAX_SCANNED_QUOTES = 500
 
 def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> RfqView:
     """Send an RFQ in this member's name."""
-    mailbox, sellers = MessageBox(tx, context), [resolve_member(tx, context, name) for name in request.members]
+    mailbox, sellers = MessageBox(tx, context), [resolve_current_member(tx, context, name) for name in request.members]
     customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
     rfq_id = requests.send_rfq(mailbox, request, sellers, customer)
     return requests.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())

@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
+from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH, resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.money import format_minor
@@ -33,7 +33,6 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.modules.rfqs import records as shopping_rfqs
 from coopnode.modules.rfqs.records import PublishedRfq
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
@@ -66,7 +65,7 @@ NOTIFICATION_SCOPE, NOTIFICATION_KIND = "rfq", "responded"
 
 def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq) -> SentRfqResponse:
     """Send a response to a member's RFQ. It replaces any earlier response to the same RFQ."""
-    requester_id, kind, text = resolve_member(tx, context, request.member), request.kind, request.text
+    requester_id, kind, text = resolve_current_member(tx, context, request.member), request.kind, request.text
     if requester_id == context.member_id:
         raise InvalidInputError("You cannot respond to your own request.")
     if kind not in set(RfqResponseKind):
@@ -207,7 +206,7 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
         if len(query) >= MIN_ID_PREFIX_LENGTH and response.thread_id.hex().startswith(query)
     ]
     if not matches:
-        author = resolve_member(tx, context, text)
+        author = resolve_current_member(tx, context, text)
         matches = [response for response in responses if response.responder == author]
     if not matches:
         raise NotFoundError("There is no response from '{text}'. See `coopnode rfq responses`.", text=text)

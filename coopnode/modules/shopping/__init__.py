@@ -17,4 +17,5 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Saved lists"), "/admin/shopping-lists", "purchasing:read"),
         MenuEntry("purchasing", Message("Restock"), "/admin/reorder", "purchasing:read"),
     ],
+    providers={"api_endpoints": {"shopping": "endpoints:ENDPOINTS"}},
 )

@@ -14,14 +14,13 @@ from aiohttp import web
 
 from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
-from coopnode.catalog.places import geocoding
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import CoverageSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.common.schemas import Json, to_json
 from coopnode.modules.shopping import operations as shopping_operations
 from coopnode.modules.shopping import views as shopping_views
+from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.planner.problem import PlanningMode
@@ -31,10 +30,10 @@ from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchRespons
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
-from coopnode.web.api import catalog, endpoints
-from coopnode.web.api.routing import bind_operation, parse_json_body
+from coopnode.web.api import catalog
+from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.services import listing_lookup
-from coopnode.web.services.locations import look_up_location
+from coopnode.web.services.locations import look_up_location, parse_location
 
 T = TypeVar("T")
 
@@ -51,8 +50,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         """Plan a trip for a shopping list."""
         return no_store_json_response(await api.plan_for_guest(await parse_json_body(request, TripPlanRequest)))
 
-    yield from bind_operation(endpoints.SHOPPING_LIST_MATCH, handle_match)
-    yield from bind_operation(endpoints.SHOPPING_LIST_PLAN, handle_plan)
+    yield from bind_operation(SHOPPING_LIST_MATCH, handle_match)
+    yield from bind_operation(SHOPPING_LIST_PLAN, handle_plan)
 
 
 class ShoppingApi:
@@ -166,18 +165,3 @@ def _to_trip_options(
         request.budget_minor,
         request.substitutes,
     )
-
-
-def parse_location(text: str) -> SearchLocation | None:
-    """Parse "latitude,longitude", or return None for "". Raises InvalidInputError."""
-    if not text:
-        return None
-    coordinates = geocoding.parse_coordinates(text)
-    if coordinates is None:
-        raise InvalidInputError("Invalid coordinates: {text}.", text=text)
-    return SearchLocation(*coordinates)
-
-
-def no_store_json_response(value: Json | msgspec.Struct) -> web.Response:
-    """Return a JSON response that must not be cached."""
-    return web.Response(text=to_json(value), content_type=endpoints.JSON, headers={"Cache-Control": "no-store"})

@@ -14,9 +14,9 @@ from enum import StrEnum
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.shipping_terms import ShippingTerms
+from coopnode.common import distances, time_windows
+from coopnode.common.distances import GeoPointE7, TravelMatrix
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
-from coopnode.modules.shopping.planner import distances, time_windows
-from coopnode.modules.shopping.planner.distances import GeoPointE7
 from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
     ItemDemand,
@@ -26,7 +26,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     SupplyPriceTier,
     TravelCosts,
-    TravelMatrix,
 )
 
 SERVICE_TIME_S = 300

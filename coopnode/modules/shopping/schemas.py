@@ -11,17 +11,10 @@ from msgspec import Meta, field
 
 from coopnode.catalog.product_api_schemas import ProductId
 from coopnode.catalog.schemas import CoverageSchema, PriceSchema
-from coopnode.common.schemas import ApiRequest, ApiResponse, Count, MemberId, describe_field
+from coopnode.common.schemas import ApiRequest, ApiResponse, Count, LatLonText, MemberId, describe_field
 
 MAX_LIST_CHARS = 50_000
 MAX_SOLVER_S = 30
-LatLonText = Annotated[
-    str,
-    Meta(
-        pattern=r"^(-?[0-9]{1,2}(\.[0-9]{1,7})?,-?[0-9]{1,3}(\.[0-9]{1,7})?)?$",
-        description="Latitude and longitude: 52.52,13.405.",
-    ),
-]
 LocalTimeText = Annotated[str, describe_field("Local time at the starting point: 2027-03-14T09:30.")]
 ProductNumbers = Annotated[tuple[ProductId, ...], Meta(max_length=50)]
 

@@ -17,4 +17,5 @@ MODULE = Module(
     jobs={"scheduler": ["standing_order"]},
     admin_routes={"admin": ["/admin/standing-orders"]},
     menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
+    providers={"notification": {"standing_order": "emails:build_notification"}},
 )

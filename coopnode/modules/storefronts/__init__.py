@@ -25,5 +25,9 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/storefront", "/admin/storefronts"]},
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],
-    providers={"service": {"storefronts": "middleware:StorefrontTraffic"}},
+    providers={
+        "api_endpoints": {"storefronts": "endpoints:ENDPOINTS"},
+        "notification": {"license": "emails:build_notification"},
+        "service": {"storefronts": "middleware:StorefrontTraffic"},
+    },
 )

@@ -14,13 +14,13 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
 from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontSectionView,
 )
 from coopnode.modules.storefronts.schemas import StorefrontSectionSchema
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
-from coopnode.web.api import endpoints
 from coopnode.web.api.catalog import require_coop, respond_from_snapshot
 from coopnode.web.api.routing import bind_operation
 
@@ -50,8 +50,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
         return await respond_from_snapshot(node, cache, request, build)
 
-    yield from bind_operation(endpoints.STOREFRONTS, list_storefronts)
-    yield from bind_operation(endpoints.STOREFRONT, get_storefront)
+    yield from bind_operation(STOREFRONTS, list_storefronts)
+    yield from bind_operation(STOREFRONT, get_storefront)
 
 
 def _format_section(section: StorefrontSectionView[Json]) -> Json:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable
 
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
@@ -20,7 +21,6 @@ from coopnode.modules.storefronts.rpc_schemas import (
     ListCommissions,
     MarkCommissionsPaid,
 )
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.storage import Transaction
@@ -40,7 +40,7 @@ def list_commissions(tx: Transaction, context: NodeContext, request: ListCommiss
 
 def mark_commissions_paid(tx: Transaction, context: NodeContext, request: MarkCommissionsPaid) -> CommissionPayment:
     """Mark all commissions due from a seller, or due to a storefront, as paid."""
-    counterparty, own_member_id = resolve_member(tx, context, request.member), context.member_id
+    counterparty, own_member_id = resolve_current_member(tx, context, request.member), context.member_id
     if counterparty == own_member_id:
         raise InvalidInputError("You cannot owe a commission to yourself.")
     seller, curator = (own_member_id, counterparty) if request.owed else (counterparty, own_member_id)

@@ -11,6 +11,7 @@ from itertools import count
 
 from msgspec.structs import asdict
 
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
@@ -32,7 +33,6 @@ from coopnode.modules.storefronts.rpc_schemas import (
     RequestLicense,
     RevokeLicense,
 )
-from coopnode.modules.storefronts.sections import resolve_member
 from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -62,7 +62,7 @@ REQUESTED, REJECTED = "requested", "rejected"
 
 def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> GrantedLicense:
     """Let members show this member's listings in their storefronts, and mark their open requests as granted."""
-    member_ids = sorted({resolve_member(tx, context, member) for member in request.members})
+    member_ids = sorted({resolve_current_member(tx, context, member) for member in request.members})
     if context.member_id in member_ids:
         raise InvalidInputError("You do not need a license for your own products.")
     name = " ".join(request.name.split()) or _generate_name(tx, context, CatalogReader(tx, context), member_ids)
@@ -114,7 +114,7 @@ def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) 
 
 def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> NamedMember:
     """Ask a seller for permission to show their listings in a storefront."""
-    seller = resolve_member(tx, context, request.member)
+    seller = resolve_current_member(tx, context, request.member)
     if seller == context.member_id:
         raise InvalidInputError("You do not need a license for your own products.")
     storefronts = views.list_storefronts(tx, context, context.member_id)
@@ -139,7 +139,7 @@ def request_license(tx: Transaction, context: NodeContext, request: RequestLicen
 
 def reject_license_request(tx: Transaction, context: NodeContext, request: RejectLicenseRequest) -> NamedMember:
     """Reject a member's license request."""
-    curator, reason = resolve_member(tx, context, request.member), request.reason.strip()
+    curator, reason = resolve_current_member(tx, context, request.member), request.reason.strip()
     thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
     if thread_id is None:
         raise NotFoundError("This member has no open license request.")

@@ -9,7 +9,7 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any
 
-from coopnode.catalog import member_names
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
@@ -67,7 +67,7 @@ def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> S
         if (member, sku) not in linked_before and [seller, sku] not in (item[:2] for item in items):
             record["items"] = _put_item(tx, context, items, [seller, sku, 1, ""])
     if related:
-        seller, sku = resolve_member(tx, context, related[0]), related[1]
+        seller, sku = resolve_current_member(tx, context, related[0]), related[1]
         if [seller, sku] != record.get("related_listing"):
             _require_listing(tx, context, seller, sku)
         record |= {"related_listing": [seller, sku], "relation": request.relation or "accessory"}
@@ -90,7 +90,7 @@ def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionI
     Raises InvalidInputError if its seller has not licensed it for this storefront.
     """
     section = _require_section(tx, context, request.storefront, request.section)
-    row = [resolve_member(tx, context, request.member), request.sku, request.quantity, request.note.strip()]
+    row = [resolve_current_member(tx, context, request.member), request.sku, request.quantity, request.note.strip()]
     items = _put_item(tx, context, section.items, row)
     return _save_section(tx, context, request.storefront, section.key, {**section.record, "items": items})
 
@@ -124,7 +124,7 @@ def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSn
     if request.product:
         if len(request.product) != 2:
             raise InvalidInputError("Specify a product by member and SKU.")
-        seller, sku = resolve_member(tx, context, request.product[0]), request.product[1]
+        seller, sku = resolve_current_member(tx, context, request.product[0]), request.product[1]
         _require_license(tx, context, seller, sku)
         product = f"{seller.hex()}:{sku}"
     site_url = context.config.public_url.rstrip("/") or request.site_url
@@ -139,19 +139,11 @@ def remove_section_item(tx: Transaction, context: NodeContext, request: RemoveSe
     section = _require_section(tx, context, request.storefront, request.section)
     # The seller may have left the co-op, in which case lookup by name fails.
     sellers = {item[0].hex(): item[0] for item in section.items if item[1] == request.sku}
-    seller = sellers.get(request.member) or resolve_member(tx, context, request.member)
+    seller = sellers.get(request.member) or resolve_current_member(tx, context, request.member)
     items = [item for item in section.items if item[:2] != [seller, request.sku]]
     if len(items) == len(section.items):
         raise NotFoundError("This product is not in this section.")
     return _save_section(tx, context, request.storefront, section.key, {**section.record, "items": items})
-
-
-def resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
-    """Resolve a name or ID prefix to a member ID. Raises NotFoundError or InvalidInputError."""
-    catalog, roster = CatalogReader(tx, context), context.require_membership().roster
-    return member_names.resolve_member(
-        text, [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current], "coopnode coop roster"
-    )
 
 
 def _require_section(tx: Transaction, context: NodeContext, storefront_key: str, section: str) -> StorefrontSection:

@@ -22,4 +22,7 @@ MODULE = Module(
         MenuEntry("products", Message("Price lists"), "/admin/price-lists", "customer_prices:read"),
         MenuEntry("purchasing", Message("Suppliers"), "/admin/suppliers", "purchasing:read"),
     ],
+    providers={
+        "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"}
+    },
 )

@@ -1,22 +1,19 @@
 """Order notifications for the node's operator and for guest buyers.
 
 Notifications pass through third-party servers, so they name neither the products nor the buyer and only link to the
-order. The exception is a guest's order confirmation. Goal room notifications are built in a separate module.
+order. The exception is a guest's order confirmation.
 """
 
 from __future__ import annotations
+
+from string import digits
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import emails as goal_rooms
-from coopnode.modules.standing_orders import emails as standing_orders
-from coopnode.modules.standing_orders.models import NOTIFICATION_SIDE as STANDING_ORDER_SIDE
-from coopnode.modules.storefronts import licenses
-from coopnode.modules.trade_accounts import emails as trade_accounts
-from coopnode.modules.trade_accounts.notifications import CUSTOMER_SCOPE, SELLER_SCOPE
 from coopnode.node.notifications import guest_email, moderation, order_confirmation, withdrawals
+from coopnode.node.notifications.builders import NOTIFICATION_BUILDERS, build_link_notification, get_notification_id
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
@@ -39,52 +36,27 @@ _OPEN_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED
 def build_notification(
     tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
 ) -> OutgoingNotification | None:
-    """Build a notification about an order, goal room, report or license. Returns None if it no longer applies."""
-    if goal_rooms.is_room_or_rfq_notice(notice):
-        notification = goal_rooms.build_notification(tx, context, notice, url)
+    """Build a notification about an order, a report or a module's topic. Returns None if it no longer applies."""
+    if build := NOTIFICATION_BUILDERS.find(notice.side.rstrip(digits)):
+        notification = build(tx, context, notice, url)
     elif notice.side in moderation.REPORT_SCOPES:
         notification = moderation.build_report_notification(tx, context, notice, url)
     elif notice.event_kind.startswith(RECEIPT_EVENT_PREFIX):
         notification = withdrawals.build_receipt(tx, context, notice, url)
     elif notice.event_kind == LINK_EVENT:
         notification = withdrawals.build_link_email(tx, context, notice, url)
-    elif notice.side in (SELLER_SCOPE, CUSTOMER_SCOPE):
-        notification = trade_accounts.build_notification(tx, context, notice, url)
-    elif notice.side == STANDING_ORDER_SIDE:
-        notification = standing_orders.build_notification(tx, context, notice, url)
     elif notice.side == email_limits.NOTIFICATION_SCOPE:
         notification = _build_limit_notification(notice, url)
-    elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:
-        notification = _build_license_notification(context, notice, url)
     elif (order_row := tx.orders.get(notice.thread_id, notice.side)) is None:
         notification = None
     elif notice.side == GUEST_SIDE:
         notification = _build_guest_email(tx, context, notice, order_row, CatalogReader(tx, context), url)
     else:
-        notification = _build_order_notification(context, notice, order_row, CatalogReader(tx, context), url)
+        summary, order_id = _summarize(notice, order_row, CatalogReader(tx, context)), notice.thread_id.hex()
+        details = {"kind": "order", "order": order_id, "number": order_row.number, "side": notice.side}
+        page_url = f"{url}/admin/orders/{order_id}?side={notice.side}"
+        notification = build_link_notification(context, notice, summary, page_url, details)
     return notification
-
-
-def _build_order_notification(
-    context: NodeContext, notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader, url: str
-) -> OutgoingNotification:
-    """Build an order notification for the operator."""
-    membership, summary = context.require_membership(), _summarize(notice, order_row, catalog)
-    page_url = f"{url}/admin/orders/{notice.thread_id.hex()}?side={notice.side}"
-    body = {
-        "id": _get_notification_id(notice),
-        "kind": "order",
-        "text": f"{summary}\n\n{_('View details in your dashboard:')} {page_url}",
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
-        "order": notice.thread_id.hex(),
-        "number": order_row.number,
-        "side": notice.side,
-        "event": notice.event_kind,
-        "at_ms": notice.at_ms,
-    }
-    return OutgoingNotification(_get_notification_id(notice), body, summary)
 
 
 def is_waiting_for_sellers(tx: Transaction, context: NodeContext, notice: NotificationRow) -> bool:
@@ -123,7 +95,7 @@ def _build_guest_email(
             text += f"\n\n{_('Track your order here (do not share this link):')} {url}/order/{access_token}"
         body = {"text": text, "event": notice.event_kind}
         email = OutgoingNotification(
-            _get_notification_id(notice), body, content.subject, attachments=content.attachments
+            get_notification_id(notice), body, content.subject, attachments=content.attachments
         )
         return guest_email.address_to_guest(
             tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation, sender=notice.sender
@@ -133,30 +105,6 @@ def _build_guest_email(
 def _summarize(notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader) -> str:
     side, name = order_notifications.get_order_side(notice.side), catalog.get_member_name(order_row.member_id)
     return order_descriptions.format_notification(notice.event_kind, side, number=order_row.number, name=name)
-
-
-def _get_notification_id(notice: NotificationRow) -> str:
-    return f"{notice.notification_id}.{notice.thread_id.hex()}"
-
-
-def _build_license_notification(context: NodeContext, notice: NotificationRow, url: str) -> OutgoingNotification:
-    """Build the notification for a storefront license request or its rejection."""
-    membership = context.require_membership()
-    summary = {
-        licenses.REQUESTED: _("A member has asked to list your products in their storefront."),
-        licenses.REJECTED: _("A member has declined your request to list their products."),
-    }[notice.event_kind]
-    body = {
-        "id": f"{notice.notification_id}.{notice.thread_id.hex()}",
-        "kind": "license",
-        "text": f"{summary}\n\n{_('View details in your dashboard:')} {url}/admin/storefronts",
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
-        "event": notice.event_kind,
-        "at_ms": notice.at_ms,
-    }
-    return OutgoingNotification(str(body["id"]), body, summary)
 
 
 def _build_limit_notification(notice: NotificationRow, url: str) -> OutgoingNotification:

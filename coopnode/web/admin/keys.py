@@ -12,10 +12,10 @@ from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import keystore
 from coopnode.governance.members.rpc_schemas import GetKey, GetRecoverySheet, RotateKey, SetKeyPassphrase
-from coopnode.modules.goal_rooms.forms import download_response
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/keys"
 

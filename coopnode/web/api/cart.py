@@ -13,7 +13,6 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.shopping.api import no_store_json_response, parse_location
 from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.events import OrderEventKind
@@ -33,13 +32,14 @@ from coopnode.sales.schemas import (
 )
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
-from coopnode.web.api.routing import bind_operation, parse_json_body
+from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.services.checkout import (
     CheckoutService,
     build_destination,
     respond_with_transfer_file,
     to_seller_order,
 )
+from coopnode.web.services.locations import parse_location
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:

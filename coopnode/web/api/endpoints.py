@@ -1,7 +1,6 @@
-"""The list of all public HTTP endpoints.
+"""The public HTTP endpoints of the base. A module has its own in its `endpoints.py`.
 
-The server binds its handlers to these definitions. Only endpoints listed here are routed, and a test checks that their
-responses match.
+The server binds its handlers to these definitions. A test checks that the responses match.
 """
 
 from __future__ import annotations
@@ -9,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import chain
 from typing import Annotated, Any, Generic, Literal, TypeVar
 
 import msgspec
@@ -16,6 +16,7 @@ from msgspec import Meta
 
 from coopnode.catalog import product_api_schemas
 from coopnode.catalog import schemas as catalog_schemas
+from coopnode.common.features import Providers
 from coopnode.common.schemas import (
     ApiRequest,
     ApiResponse,
@@ -26,9 +27,6 @@ from coopnode.common.schemas import (
     describe_field,
 )
 from coopnode.governance import schemas as governance_schemas
-from coopnode.modules.goal_rooms import schemas as room_schemas
-from coopnode.modules.shopping import schemas as shopping_schemas
-from coopnode.modules.storefronts import schemas as storefront_schemas
 from coopnode.sales import schemas as sales_schemas
 from coopnode.sales.legal import schemas as legal_schemas
 
@@ -203,22 +201,6 @@ PROVED_LISTING: ApiEndpoint[ApiResponse] = ApiEndpoint(
 RFQS = ApiEndpoint(
     "rfqs", "/api/v1/rfqs", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
 )
-SHOPPING_LIST_MATCH = ApiEndpoint(
-    "list_match",
-    "/api/v1/shopping-lists/match",
-    "Find sellers for a shopping list.",
-    shopping_schemas.ListMatchResponse,
-    request_media_types=(JSON,),
-    body_type=shopping_schemas.ListMatchRequest,
-)
-SHOPPING_LIST_PLAN = ApiEndpoint(
-    "list_plan",
-    "/api/v1/shopping-lists/plan",
-    "Plan a trip for a shopping list.",
-    shopping_schemas.TripPlanResponse,
-    request_media_types=(JSON,),
-    body_type=shopping_schemas.TripPlanRequest,
-)
 CART_ESTIMATE = ApiEndpoint(
     "cart_estimate",
     "/api/v1/cart/estimate",
@@ -261,47 +243,6 @@ TRANSFER_FILE: ApiEndpoint[ApiResponse] = ApiEndpoint(
     media_type=XML,
     request_media_types=(JSON,),
     body_type=sales_schemas.TransferFileRequest,
-    can_return_404=True,
-)
-ROOM_OPEN = ApiEndpoint(
-    "room_open",
-    "/api/v1/rooms",
-    "Open a goal room as a guest buyer.",
-    room_schemas.OpenRoomResponse,
-    request_media_types=(JSON,),
-    body_type=room_schemas.OpenRoomRequest,
-    is_mutating=True,
-    can_return_404=True,
-)
-ROOM = ApiEndpoint(
-    "room",
-    "/api/v1/rooms/{access_token}",
-    "Get the guest view of a goal room.",
-    room_schemas.RoomResponse,
-    can_return_404=True,
-)
-ROOM_ACTION = ApiEndpoint(
-    "room_action",
-    "/api/v1/rooms/{access_token}",
-    "Perform an action in a goal room as a guest.",
-    room_schemas.RoomActionResponse,
-    request_media_types=(JSON,),
-    body_type=room_schemas.RoomActionRequest,
-    is_mutating=True,
-    can_return_404=True,
-)
-STOREFRONTS = ApiEndpoint(
-    "storefronts",
-    "/api/v1/storefronts/{member}",
-    "List a member's storefronts.",
-    storefront_schemas.StorefrontListResponse,
-    can_return_404=True,
-)
-STOREFRONT = ApiEndpoint(
-    "storefront",
-    "/api/v1/storefronts/{member}/{storefront}",
-    "Get a storefront with its sections and items.",
-    storefront_schemas.StorefrontDetailResponse,
     can_return_404=True,
 )
 MEMBERS = ApiEndpoint(
@@ -426,11 +367,15 @@ OPENAPI_DOCUMENT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False
 )
 
-ENDPOINTS: tuple[ApiEndpoint[Any], ...] = tuple(
-    endpoint for endpoint in list(globals().values()) if isinstance(endpoint, ApiEndpoint)
-)
+MODULE_ENDPOINTS = Providers[Iterable[ApiEndpoint[Any]]]("api_endpoints")
 
 
-def list_response_types(endpoints: Iterable[ApiEndpoint[Any]] = ENDPOINTS) -> list[type[msgspec.Struct]]:
+def list_endpoints() -> list[ApiEndpoint[Any]]:
+    """Return the public endpoints of the base and of all installed modules, whose schemas this imports."""
+    base = [endpoint for endpoint in globals().values() if isinstance(endpoint, ApiEndpoint)]
+    return [*base, *chain.from_iterable(MODULE_ENDPOINTS.load_all())]
+
+
+def list_response_types(endpoints: Iterable[ApiEndpoint[Any]]) -> list[type[msgspec.Struct]]:
     """Return the distinct response types of the API endpoints."""
     return list(dict.fromkeys(endpoint.response_type for endpoint in endpoints if endpoint.response_type is not None))

@@ -13,7 +13,7 @@ import msgspec
 from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
 from coopnode.integrations.schemas import IDEMPOTENCY_KEY_PATTERN, OrderWebhookPayload
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
-from coopnode.web.api.endpoints import ENDPOINTS, JSON, JSON_LD, PATH_PARAMS, ApiEndpoint, list_response_types
+from coopnode.web.api.endpoints import JSON, JSON_LD, PATH_PARAMS, ApiEndpoint, list_endpoints, list_response_types
 
 OPENAPI_VERSION = "3.1.0"
 PROBLEM_MEDIA_TYPE = "application/problem+json"
@@ -63,7 +63,7 @@ def encode_openapi(version: str) -> bytes:
 
 def build_openapi(version: str) -> Json:
     """Build the OpenAPI document."""
-    endpoints = (*ENDPOINTS, *ADMIN_ENDPOINTS)
+    endpoints = (*list_endpoints(), *ADMIN_ENDPOINTS)
     body_types = [endpoint.body_type for endpoint in endpoints if endpoint.body_type is not None]
     types: list[type[msgspec.Struct]] = [
         *list_response_types(endpoints),

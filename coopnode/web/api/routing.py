@@ -15,7 +15,7 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.common.schemas import ApiRequest, get_query_schemas
+from coopnode.common.schemas import ApiRequest, Json, get_query_schemas, to_json
 from coopnode.web.api.endpoints import JSON, ApiEndpoint
 from coopnode.web.request_bodies import read_body
 
@@ -96,3 +96,8 @@ def _describe_constraint(name: str, field: dict[str, Any]) -> Message:
     if "pattern" in field:
         return Message("'{name}' must match {pattern}.", name=name, pattern=field["pattern"].strip("^$"))
     return Message("'{name}' must be at most {limit} characters long.", name=name, limit=field["maxLength"])
+
+
+def no_store_json_response(value: Json | msgspec.Struct) -> web.Response:
+    """Return a JSON response that must not be cached."""
+    return web.Response(text=to_json(value), content_type=JSON, headers={"Cache-Control": "no-store"})

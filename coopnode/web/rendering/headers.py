@@ -23,3 +23,9 @@ def get_request_language(request: web.Request) -> str:
     """Return the language from the visitor's cookie, falling back to Accept-Language."""
     chosen = i18n.find_supported_locale([request.cookies.get(LANGUAGE_COOKIE, "")])
     return chosen or i18n.negotiate_locale(request.headers.get("Accept-Language", ""))
+
+
+def download_response(text: str, name: str, media_type: str) -> web.Response:
+    """Return text as a file download."""
+    headers = {"Content-Type": media_type, "Content-Disposition": f'attachment; filename="{name}"'}
+    return web.Response(body=text.encode(), headers=headers | {"Cache-Control": "no-store"})

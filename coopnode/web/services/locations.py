@@ -85,3 +85,13 @@ def _get_home(catalog: CatalogReader, own_id: bytes) -> tuple[int, int] | None:
         return point
     points = (_get_point(catalog, bytes.fromhex(member["member"])) for member in catalog.list_members(100))
     return next(filter(None, points), None)
+
+
+def parse_location(text: str) -> SearchLocation | None:
+    """Parse "latitude,longitude", or return None for "". Raises InvalidInputError."""
+    if not text:
+        return None
+    coordinates = geocoding.parse_coordinates(text)
+    if coordinates is None:
+        raise InvalidInputError("Invalid coordinates: {text}.", text=text)
+    return SearchLocation(*coordinates)

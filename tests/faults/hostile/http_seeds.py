@@ -19,7 +19,7 @@ from coopnode.common.schemas import get_query_schemas
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.storage import Transaction
-from coopnode.web.api.endpoints import ENDPOINTS
+from coopnode.web.api.endpoints import list_endpoints
 from coopnode.web.app import create_app
 from coopnode.web.rendering.templates import get_buyer_cookie_name
 from tests.faults.hostile.honest_node import HonestNode
@@ -227,7 +227,7 @@ class SiteCrawler:
         oci = (("USERNAME", identity), ("PASSWORD", cxml.SECRET), ("HOOK_URL", cxml.RETURN_URL))
         self._params["access_token"] = checkout["access_token"]
         self._seeds["oci"] = HttpInput("POST", "/punchout/oci", content_type=FORM, fields=oci)
-        for endpoint in ENDPOINTS:
+        for endpoint in list_endpoints():
             for name in get_query_schemas(endpoint.query_type):
                 query = {"q": "flour"} | {name: self._params.get(name, "1")}
                 seed = self._build_default(endpoint.method, endpoint.openapi_path)

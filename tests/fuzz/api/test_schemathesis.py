@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
-from coopnode.web.api.endpoints import ENDPOINTS
+from coopnode.web.api.endpoints import list_endpoints
 from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, fuzz_admin_api, run_schemathesis
 
 
@@ -13,7 +13,7 @@ from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, fuzz_admin_api, run_schem
 async def test_api_conforms_to_openapi_schema(tmp_path: Path) -> None:
     code, report = await run_schemathesis(tmp_path, "--max-examples", "5")
     assert code == 0, report
-    public = len(ENDPOINTS) - 1  # Schemathesis excludes the operation that serves the schema
+    public = len(list_endpoints()) - 1  # Schemathesis excludes the operation that serves the schema
     assert f"{public - len(EXCLUDED_OPERATIONS)} selected / {public + len(ADMIN_ENDPOINTS)} total" in report
 
 

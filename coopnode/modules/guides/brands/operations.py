@@ -11,8 +11,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from coopnode.catalog import member_names, publication_status
+from coopnode.catalog import publication_status
 from coopnode.catalog.listing_views import ListingView
+from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -179,7 +180,7 @@ def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) ->
 def grant_brand_license(tx: Transaction, context: NodeContext, request: GrantBrandLicense) -> PublishResult:
     """License a brand to a member for all or some products, replacing any earlier license."""
     _require_steward(tx, context)
-    coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
+    coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
     fields: dict[str, Any] = {
         "category": [part.strip() for part in request.category.split(">") if part.strip()],
         "tag": request.tag.strip(),
@@ -196,7 +197,7 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: GrantBra
 def revoke_brand_license(tx: Transaction, context: NodeContext, request: RevokeBrandLicense) -> PublishResult:
     """Revoke a member's brand license."""
     _require_steward(tx, context)
-    coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
+    coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
     _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True})
@@ -224,13 +225,6 @@ def _get_brand(tx: Transaction, context: NodeContext, text: str) -> CoopBrand:
     if coop_brand is None:
         raise NotFoundError("This brand does not exist. Run `coopnode brand list` to see all brands.")
     return coop_brand
-
-
-def _resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
-    catalog, state = CatalogReader(tx, context), context.require_membership().roster
-    return member_names.resolve_member(
-        text, [(member_id, catalog.get_member_name(member_id)) for member_id in state.current], "coopnode coop roster"
-    )
 
 
 def _publish_record(

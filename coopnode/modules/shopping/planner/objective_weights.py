@@ -10,13 +10,8 @@ from dataclasses import dataclass
 from functools import reduce
 from math import gcd
 
-from coopnode.modules.shopping.planner.problem import (
-    UNREACHABLE,
-    DeliveryRate,
-    PlanningMode,
-    PurchaserProblem,
-    SupplyOffer,
-)
+from coopnode.common.distances import UNREACHABLE
+from coopnode.modules.shopping.planner.problem import DeliveryRate, PlanningMode, PurchaserProblem, SupplyOffer
 
 UNITS_PER_MINOR = 1_800_000
 """Objective units (the planner's integer cost scale) per minor currency unit, before dividing by a common divisor.

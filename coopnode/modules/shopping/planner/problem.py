@@ -10,8 +10,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import pairwise
 
-UNREACHABLE = 10**9
-"""The distance or duration between two places with no route."""
+from coopnode.common.distances import TravelMatrix
 
 
 class InvalidProblemError(ValueError):
@@ -98,18 +97,6 @@ class PlannerShop:
     service_time_s: int = 0
     """Duration of a stop."""
     deliveries: tuple[DeliveryRate, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class TravelMatrix:
-    """Distances and durations, indexed [from][to]. `UNREACHABLE` marks missing routes."""
-
-    distances_m: tuple[tuple[int, ...], ...] = ()
-    durations_s: tuple[tuple[int, ...], ...] = ()
-    start: int | None = None
-    """Index of the starting place. None starts at the first shop."""
-    end: int | None = None
-    """Index of the final place. None ends at the last shop."""
 
 
 @dataclass(frozen=True, slots=True)

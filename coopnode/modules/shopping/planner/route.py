@@ -13,8 +13,8 @@ from itertools import pairwise
 from random import Random
 from typing import NamedTuple
 
+from coopnode.common.distances import UNREACHABLE
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective
-from coopnode.modules.shopping.planner.problem import UNREACHABLE
 from coopnode.modules.shopping.planner.route_improvement import build_neighbor_lists, improve_tour
 
 START, END = 0, 1

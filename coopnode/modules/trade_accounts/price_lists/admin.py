@@ -10,7 +10,6 @@ from aiohttp import web
 from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms.forms import download_response
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     PAGE_SIZE,
@@ -25,6 +24,7 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
 )
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     read_posted_form,
 )

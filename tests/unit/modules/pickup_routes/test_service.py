@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coopnode.common.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.pickup_routes import service as pickup_routes
 from coopnode.modules.pickup_routes.service import PickupRouteTerms, PickupStop
-from coopnode.modules.shopping.planner.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY

@@ -10,7 +10,7 @@ import pytest
 from coopnode.integrations.rpc_schemas import ListApiTokens, ListWebhooks
 from coopnode.storage.tables.jobs import JobStatus
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
-from coopnode.web.api.endpoints import ENDPOINTS
+from coopnode.web.api.endpoints import list_endpoints
 from tests.support.webhooks import WebhookInbox, inbox
 from tests.unit.integrations.test_webhooks import wait_for_attempts
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
@@ -76,7 +76,7 @@ async def test_webhook_is_managed_in_the_browser(member: AdminSession, node: Run
 
 async def test_reference_lists_every_endpoint_without_dead_links(node: RunningNode) -> None:
     page = (await node.get("/api-reference")).text
-    for endpoint in (*ENDPOINTS, *ADMIN_ENDPOINTS):
+    for endpoint in (*list_endpoints(), *ADMIN_ENDPOINTS):
         assert f"<code>{endpoint.method} {endpoint.openapi_path}</code></h3>" in page
     assert set(re.findall('href="#([^"]+)"', page)) <= set(re.findall('id="([^"]+)"', page))
     assert not re.search('(src|href)="(https?:)?//', page)

@@ -18,7 +18,7 @@ from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PAT
 from coopnode.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, LISTINGS_PATH, SEARCH_PATH
 from coopnode.web.api import openapi, routing
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
-from coopnode.web.api.endpoints import ENDPOINTS, EVENT_STREAM, PATH_PARAMS
+from coopnode.web.api.endpoints import EVENT_STREAM, PATH_PARAMS, list_endpoints
 from coopnode.web.app import create_app
 from coopnode.web.middleware.responses import MAX_URL_BYTES
 from tests.support.members import InMemoryCoop
@@ -52,7 +52,7 @@ def test_api_routes_match_the_description() -> None:
 
 async def test_responses_match_their_schemas(net: InMemoryCoop) -> None:
     async with populated_coop(net) as scene:
-        for operation in ENDPOINTS:
+        for operation in list_endpoints():
             if operation.request_media_types or operation.media_type == EVENT_STREAM:
                 continue
             response = await scene.node.get(scene.path_for(operation))
@@ -92,9 +92,9 @@ async def test_document_has_no_dangling_references(net: InMemoryCoop) -> None:
             target = target[step]
     names = [operation["operationId"] for path in document["paths"].values() for operation in path.values()]
     assert len(names) == len(set(names))
-    assert {parameter for operation in (*ENDPOINTS, *ADMIN_ENDPOINTS) for parameter in operation.path_params} == set(
-        PATH_PARAMS
-    )
+    assert {
+        parameter for operation in (*list_endpoints(), *ADMIN_ENDPOINTS) for parameter in operation.path_params
+    } == set(PATH_PARAMS)
 
 
 @pytest.mark.parametrize(
@@ -125,7 +125,7 @@ def test_required_parameters_are_validated() -> None:
 
 
 def test_longest_query_fits_the_url_limit() -> None:
-    for operation in ENDPOINTS:
+    for operation in list_endpoints():
         # A cursor is ASCII. Other text has up to four bytes per character, and three characters per encoded byte.
         fields = get_query_schemas(operation.query_type).items()
         sizes = [field.get("maxLength", 0) * (1 if name == "cursor" else 12) for name, field in fields]

@@ -10,8 +10,9 @@ from dataclasses import replace
 from fractions import Fraction
 from itertools import pairwise, permutations, product
 
+from coopnode.common.distances import UNREACHABLE
 from coopnode.modules.shopping.planner.plan import PurchasePlan
-from coopnode.modules.shopping.planner.problem import UNREACHABLE, PurchaserProblem, SupplyOffer
+from coopnode.modules.shopping.planner.problem import PurchaserProblem, SupplyOffer
 
 
 def line_price(offer: SupplyOffer, packs: int) -> int:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
+from coopnode.common.distances import UNREACHABLE, TravelMatrix
 from coopnode.modules.shopping.planner.problem import (
-    UNREACHABLE,
     DeliveryRate,
     ItemDemand,
     PlanLimits,
@@ -14,7 +14,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     SupplyPriceTier,
     TravelCosts,
-    TravelMatrix,
 )
 
 

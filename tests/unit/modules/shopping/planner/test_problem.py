@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from coopnode.common.distances import TravelMatrix
 from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
     InvalidProblemError,
@@ -15,7 +16,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     SupplyPriceTier,
     TravelCosts,
-    TravelMatrix,
 )
 
 NEED = ItemDemand(amount=1000, penalty_minor=500)

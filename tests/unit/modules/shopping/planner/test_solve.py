@@ -8,6 +8,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 
 from benchmarks.planning_problems import generate_problem
+from coopnode.common.distances import TravelMatrix
 from coopnode.modules.shopping.planner.plan import DemandShortfall, PurchasePlan, ShortfallReason
 from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
@@ -19,7 +20,6 @@ from coopnode.modules.shopping.planner.problem import (
     SupplyOffer,
     SupplyPriceTier,
     TravelCosts,
-    TravelMatrix,
 )
 from coopnode.modules.shopping.planner.solve import solve_plan
 from tests.unit.modules.shopping.planner.oracle import assert_valid_plan, optimal_cost, plan_cost

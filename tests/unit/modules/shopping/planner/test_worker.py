@@ -11,9 +11,10 @@ from dataclasses import replace
 import pytest
 
 from benchmarks.planning_problems import generate_problem
+from coopnode.common.distances import TravelMatrix
 from coopnode.common.errors import NodeError
 from coopnode.modules.shopping.planner import worker
-from coopnode.modules.shopping.planner.problem import InvalidProblemError, PlanningMode, TravelMatrix
+from coopnode.modules.shopping.planner.problem import InvalidProblemError, PlanningMode
 from coopnode.modules.shopping.planner.solve import solve_plan
 from coopnode.modules.shopping.planner.worker import PlannerClient, PlanRequest
 

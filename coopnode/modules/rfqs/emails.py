@@ -1,0 +1,24 @@
+"""Notifications about responses to requests for quotation. They name neither the topic nor the people."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import _
+from coopnode.core.context import NodeContext
+from coopnode.modules.rfqs.tables import RfqResponseTable
+from coopnode.node.notifications.builders import build_link_notification
+from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import NotificationRow
+
+
+def build_notification(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build the notification for a response. Returns None if the response was deleted."""
+    if tx.table(RfqResponseTable).get(notice.thread_id) is None:
+        return None
+    summary, details = (
+        _("You have a new response to your request."),
+        {"kind": "rfq", "response": notice.thread_id.hex()},
+    )
+    return build_link_notification(context, notice, summary, f"{url}/admin/rfqs", details)

@@ -1,0 +1,24 @@
+"""The public API endpoints for shopping lists, shared by the server, the OpenAPI document and the client."""
+
+from __future__ import annotations
+
+from coopnode.modules.shopping import schemas
+from coopnode.web.api.endpoints import JSON, ApiEndpoint
+
+SHOPPING_LIST_MATCH = ApiEndpoint(
+    "list_match",
+    "/api/v1/shopping-lists/match",
+    "Find sellers for a shopping list.",
+    schemas.ListMatchResponse,
+    request_media_types=(JSON,),
+    body_type=schemas.ListMatchRequest,
+)
+SHOPPING_LIST_PLAN = ApiEndpoint(
+    "list_plan",
+    "/api/v1/shopping-lists/plan",
+    "Plan a trip for a shopping list.",
+    schemas.TripPlanResponse,
+    request_media_types=(JSON,),
+    body_type=schemas.TripPlanRequest,
+)
+ENDPOINTS = (SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN)
