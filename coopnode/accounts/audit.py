@@ -9,13 +9,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
 import msgspec
 
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditEntry, AuditOutcome, AuditPage, ListAuditEntries
 from coopnode.common.errors import truncate_input
-from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_date_ms, query
 from coopnode.protocol.durations import DAY_MS
@@ -29,14 +27,6 @@ NOTICE_DAYS = 7
 MAX_PAGE_SIZE = 1_000
 MAX_TARGET_CHARS = 300
 IDENTIFYING_FIELDS = ("action", "order", "sku", "proposal", "username", "role", "can_vote", "is_disabled")
-SENSITIVE_OPERATIONS = (
-    *("user.add", "user.set", "user.remove", "user.reset", "user.second_factor", "token.add", "token.revoke"),
-    *("webhook.add", "webhook.set", "webhook.rotate", "webhook.remove"),
-    *("key.rotate", "key.protect", "key.recovery_sheet", "key.recover", "backup.snapshot"),
-    *("payment.add", "payment.remove", "treasury.grant_mandate", "treasury.request_mandates"),
-    "treasury.set_account",
-)
-"""Operations that change or export credentials, bank details, keys or users."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,17 +47,6 @@ def describe_target(fields: Mapping[str, object], path: str = "") -> str:
     values = ((name, fields.get(name)) for name in IDENTIFYING_FIELDS)
     parts = [f"{name}={truncate_input(value)}" for name, value in values if value not in (None, "")]
     return " ".join([path, *parts]).strip()
-
-
-def describe_command(request: RpcRequest[Any], outcome: AuditOutcome, *, is_read_only: bool) -> AuditEvent | None:
-    """Return the event for an operation from the command line, or None if it only reads and is not sensitive."""
-    name, fields = get_operation_name(type(request)), msgspec.structs.asdict(request)
-    is_sensitive = name in SENSITIVE_OPERATIONS or (
-        not is_read_only and any(fields.get(field) is not None for field in ("iban", "account_holder"))
-    )
-    if is_read_only and not is_sensitive:
-        return None
-    return AuditEvent(AuditChannel.CLI, "", name, describe_target(fields), outcome, is_sensitive)
 
 
 def record_event(tx: Transaction, now_ms: int, event: AuditEvent) -> None:

@@ -6,7 +6,8 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from coopnode.accounts.permissions import Role
+from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission, Role
 from coopnode.common.rpc import RpcRequest
 
 
@@ -33,10 +34,14 @@ class UserList(Struct):
 class ListUsers(RpcRequest[UserList], tag="user.list"):
     """List the users."""
 
+    permission = Permission.USERS_READ
+
 
 class AddUser(RpcRequest[UserView], tag="user.add"):
     """Add a user, who then needs a login link to choose their credentials."""
 
+    permission = Permission.USERS_WRITE
+    sensitive_action = Message("Invited a user")
     username: str
     role: Role
     can_vote: bool = False
@@ -45,6 +50,8 @@ class AddUser(RpcRequest[UserView], tag="user.add"):
 class SetUser(RpcRequest[UserView], tag="user.set"):
     """Change a user with immediate effect. None keeps a value."""
 
+    permission = Permission.USERS_WRITE
+    sensitive_action = Message("Changed a user's access")
     username: str
     role: Role | None = None
     can_vote: bool | None = None
@@ -54,18 +61,24 @@ class SetUser(RpcRequest[UserView], tag="user.set"):
 class RemoveUser(RpcRequest[UserView], tag="user.remove"):
     """Remove a user with their credentials and sessions. Their audit log entries stay."""
 
+    permission = Permission.USERS_WRITE
+    sensitive_action = Message("Removed a user")
     username: str
 
 
 class ResetUser(RpcRequest[UserView], tag="user.reset"):
     """Delete a user's password, authenticator app, passkeys, sessions and login links."""
 
+    permission = Permission.USERS_WRITE
+    sensitive_action = Message("Reset a user's credentials")
     username: str
 
 
 class SetSecondFactorPolicy(RpcRequest[UserList], tag="user.second_factor"):
     """Require every user to have a passkey or an authenticator app, or stop requiring it."""
 
+    permission = Permission.USERS_WRITE
+    sensitive_action = Message("Changed the two-factor requirement")
     is_required: bool
 
 
@@ -113,6 +126,7 @@ class AuditPage(Struct):
 class ListAuditEntries(RpcRequest[AuditPage], tag="user.audit"):
     """Search the audit log. Empty filters match everything."""
 
+    permission = Permission.AUDIT_READ
     actor: str = ""
     channel: str = ""
     text: str = ""

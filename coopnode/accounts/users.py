@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import (
     AddUser,
     ListUsers,
@@ -17,6 +16,7 @@ from coopnode.accounts.rpc_schemas import (
     UserView,
 )
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.permissions import Role
 from coopnode.common.unicode import normalize_unicode
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query

@@ -5,12 +5,14 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.catalog.schemas import ListingSearchResponse
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
 class SearchListings(RpcRequest[ListingSearchResponse], tag="search"):
     """Search all members' listings."""
 
+    permission = Permission.PRODUCTS_READ
     text: str
     limit: int = 20
     offset: int = 0

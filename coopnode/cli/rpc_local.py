@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from coopnode.accounts import audit
-from coopnode.accounts.rpc_schemas import AuditOutcome
+from coopnode.accounts.actors import Actor
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
@@ -74,13 +74,12 @@ class LocalRpcClient:
             RecoverKeys: self._recover_keys,
         }
         run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
-        operation, outcome = registry.find_operation(get_operation_name(type(request))), AuditOutcome.FAILED
-        is_read_only = operation.is_read_only if operation else not isinstance(request, JoinCoop | JoinSuccessor)
+        operation, actor = registry.find_operation(get_operation_name(type(request))), Actor.for_terminal()
         try:
-            result: ResultT = run(request)
-            outcome = AuditOutcome.OK
+            with actor.perform(request, is_read_only=operation is None or operation.is_read_only):
+                result: ResultT = run(request)
         finally:
-            if event := audit.describe_command(request, outcome, is_read_only=is_read_only):
+            for event in actor.events:
                 audit.write_event(self._context, event)
         return result
 

@@ -13,6 +13,8 @@ from typing import Any, ClassVar, Generic, TypeVar, get_args
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 
 ResultT = TypeVar("ResultT")
 RequestT = TypeVar("RequestT", bound="RpcRequest[Any]")
@@ -21,18 +23,34 @@ RequestT = TypeVar("RequestT", bound="RpcRequest[Any]")
 class RpcRequest(msgspec.Struct, Generic[ResultT], forbid_unknown_fields=True, tag_field="operation"):
     """Base class for RPC requests, whose fields are the arguments of an operation.
 
-    The type parameter is the result type, which `--json` prints. The `tag` is the operation's name.
+    The type parameter is the result type, which `--json` prints. The `tag` is the operation's name, also in the
+    audit log.
 
     Example::
 
         class GetOrder(RpcRequest[OrderView], tag="order.show"):
+            permission = Permission.ORDERS_READ
             order: str
     """
 
+    permission: ClassVar[Permission]
+    """What a user or an API token needs. An operation without one cannot be registered."""
+    sensitive_action: ClassVar[Message | None] = None
+    """For an operation that changes or exports credentials, bank details, keys or users: what the owner is told."""
+    is_audited: ClassVar[bool] = True
+    """False for a write that is no decision of its own, such as marking something as read."""
     is_long_running: ClassVar[bool] = False
     """Whether clients wait for the result without a timeout."""
     is_binary: ClassVar[bool] = False
     """Whether the request is a large amount of bytes, which need not be searched for texts that cannot be stored."""
+
+    def list_permissions(self) -> list[Permission]:
+        """Return all permissions that this request needs. Override it if they depend on the arguments."""
+        return [self.permission]
+
+    def is_sensitive(self) -> bool:
+        """Return whether this request needs fresh authentication and is reported to the owner."""
+        return self.sensitive_action is not None
 
 
 def get_operation_name(request_type: type[RpcRequest[Any]]) -> str:

@@ -34,6 +34,10 @@ class RpcOperation:
     on_node: Callable[[Any, Any], Awaitable[Any]] | None = None
     """What a running node calls instead of `handler`, with itself (a `NodeRuntime`) and the request."""
 
+    def __post_init__(self) -> None:
+        if not hasattr(self.request_type, "permission"):
+            raise TypeError(f"{self.request_type.__name__} must declare its permission.")
+
     @property
     def name(self) -> str:
         """The operation's name on the control socket."""

@@ -6,6 +6,7 @@ from typing import Literal
 
 from msgspec import Struct
 
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.parsing import BallotChoice
 from coopnode.governance.procedure.schemas import ProposalProcedure
@@ -204,6 +205,7 @@ class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
 class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
     """Submit a proposal. The voting method, options and number of winners (`seats`) are derived if omitted."""
 
+    permission = Permission.GOVERNANCE_VOTE
     title: str
     text: str = ""
     effect: ProposalEffect = ResolveEffect()
@@ -225,16 +227,22 @@ class CreateProposal(RpcRequest[ProposalView], tag="vote.propose"):
     secret: bool | None = None
     """Whether ballots are secret. By default they are for decisions about a person, where that is possible."""
 
+    def is_sensitive(self) -> bool:
+        """Return whether the proposal decides where money goes, or whose key speaks for a member."""
+        return bool(self.effect.payee) if isinstance(self.effect, SpendEffect) else isinstance(self.effect, RekeyEffect)
+
 
 class GetProposal(RpcRequest[ProposalView], tag="vote.show"):
     """Return a proposal. `proposal` is a prefix of its ID."""
 
+    permission = Permission.GOVERNANCE_READ
     proposal: str
 
 
 class SecondProposal(RpcRequest[ProposalView], tag="vote.second"):
     """Second a proposal so that it goes to a vote."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
 
 
@@ -247,6 +255,7 @@ class CastBallotResult(ProposalView, frozen=True, kw_only=True):
 class CastBallot(RpcRequest[CastBallotResult], tag="vote.cast"):
     """Cast or change this member's ballot."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
     choice: BallotChoice
     """A string is parsed as user input."""
@@ -256,12 +265,14 @@ class CastBallot(RpcRequest[CastBallotResult], tag="vote.cast"):
 class ConfirmBallot(RpcRequest[BallotStatus], tag="vote.confirm"):
     """Return the status of this member's ballot. A running node first asks the tellers, for a few seconds at most."""
 
+    permission = Permission.GOVERNANCE_READ
     proposal: str
 
 
 class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):
     """Comment on a proposal."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
     text: str
 
@@ -269,6 +280,7 @@ class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):
 class ConcludeProposal(RpcRequest[ProposalView], tag="vote.conclude"):
     """Publish the proposer's summary of the outcome of a vote."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
     text: str
 
@@ -284,6 +296,7 @@ class SecretPollExport(Struct):
 class ExportSecretPoll(RpcRequest[SecretPollExport], tag="vote.export"):
     """Export a decrypted secret poll. A running node first fetches missing records from other members."""
 
+    permission = Permission.GOVERNANCE_READ
     is_long_running = True
 
     proposal: str
@@ -299,6 +312,8 @@ class ProposalList(Struct):
 class ListProposals(RpcRequest[ProposalList], tag="vote.list"):
     """List all proposals."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 class VoteCalendar(Struct):
     """Voting dates in iCalendar format."""
@@ -309,6 +324,8 @@ class VoteCalendar(Struct):
 
 class ExportVoteCalendar(RpcRequest[VoteCalendar], tag="vote.calendar"):
     """Return all voting dates, with reminders for polls in which this member has not voted."""
+
+    permission = Permission.GOVERNANCE_READ
 
 
 class OperatorAlert(Struct):
@@ -331,6 +348,8 @@ class PolicyList(Struct):
 class ListPolicy(RpcRequest[PolicyList], tag="policy.list"):
     """List the policy parameters and voting rules."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 class PolicyParameterView(PolicyHistoryResponse, frozen=True, kw_only=True):
     """A policy parameter with its history and the rule for changing it."""
@@ -341,6 +360,7 @@ class PolicyParameterView(PolicyHistoryResponse, frozen=True, kw_only=True):
 class GetPolicyParameter(RpcRequest[PolicyParameterView], tag="policy.show"):
     """Return a policy parameter. Its name may omit the unit suffix."""
 
+    permission = Permission.GOVERNANCE_READ
     name: str
 
 
@@ -360,6 +380,7 @@ class MinutesView(Struct):
 class GetMinutes(RpcRequest[MinutesView], tag="minutes.show"):
     """Return the co-op's minutes: all blocks from `since_block` and `since_ms` on, or only `block`."""
 
+    permission = Permission.GOVERNANCE_READ
     is_long_running = True
 
     since_block: int = 0
@@ -403,4 +424,5 @@ class MinutesVerification(Struct):
 class VerifyMinutes(RpcRequest[MinutesVerification], tag="minutes.verify"):
     """Verify all blocks, signatures and tallies. A running node first fetches missing ballots."""
 
+    permission = Permission.GOVERNANCE_READ
     is_long_running = True

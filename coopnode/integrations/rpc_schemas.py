@@ -6,7 +6,8 @@ from typing import Literal
 
 from msgspec import Struct, field
 
-from coopnode.accounts.permissions import Permission
+from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 API_SCOPES = tuple(
@@ -45,10 +46,14 @@ class IssuedSecret(Struct):
 class ListApiTokens(RpcRequest[ApiTokenList], tag="token.list"):
     """List the tokens for the admin API."""
 
+    permission = Permission.SECURITY_WRITE
+
 
 class AddApiToken(RpcRequest[IssuedSecret], tag="token.add"):
     """Create a token for the admin API."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Created an API token")
     name: str
     scopes: list[str] = field(default_factory=list)
     role: str = ""
@@ -59,6 +64,8 @@ class AddApiToken(RpcRequest[IssuedSecret], tag="token.add"):
 class RevokeApiToken(RpcRequest[ApiTokenList], tag="token.revoke"):
     """Revoke a token. Its requests that have not been committed yet fail."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Revoked an API token")
     name: str
 
 
@@ -113,10 +120,14 @@ class QueuedDeliveries(Struct):
 class ListWebhooks(RpcRequest[WebhookEndpointList], tag="webhook.list"):
     """List the webhook endpoints."""
 
+    permission = Permission.SECURITY_WRITE
+
 
 class AddWebhook(RpcRequest[IssuedSecret], tag="webhook.add"):
     """Add an endpoint, which receives the events from now on."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Added a webhook")
     name: str
     url: str
     events: list[str]
@@ -126,6 +137,8 @@ class AddWebhook(RpcRequest[IssuedSecret], tag="webhook.add"):
 class SetWebhook(RpcRequest[WebhookEndpointList], tag="webhook.set"):
     """Change an endpoint. None leaves a field unchanged."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Changed a webhook")
     name: str
     url: str | None = None
     events: list[str] | None = None
@@ -136,24 +149,30 @@ class SetWebhook(RpcRequest[WebhookEndpointList], tag="webhook.set"):
 class RemoveWebhook(RpcRequest[WebhookEndpointList], tag="webhook.remove"):
     """Delete an endpoint with its queued and logged deliveries."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Removed a webhook")
     name: str
 
 
 class RotateWebhookSecret(RpcRequest[IssuedSecret], tag="webhook.rotate"):
     """Replace an endpoint's signing secret. For a day, deliveries are signed with both."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Changed a webhook")
     name: str
 
 
 class SendTestWebhook(RpcRequest[QueuedDeliveries], tag="webhook.test"):
     """Queue a `test` event for an endpoint."""
 
+    permission = Permission.SECURITY_WRITE
     name: str
 
 
 class RedeliverWebhooks(RpcRequest[QueuedDeliveries], tag="webhook.redeliver"):
     """Send a logged event again, with the same ID."""
 
+    permission = Permission.SECURITY_WRITE
     name: str
     event_id: str = ""
     """Empty for all events whose delivery has failed."""
@@ -162,6 +181,7 @@ class RedeliverWebhooks(RpcRequest[QueuedDeliveries], tag="webhook.redeliver"):
 class ListWebhookDeliveries(RpcRequest[WebhookDeliveryList], tag="webhook.log"):
     """List the latest deliveries."""
 
+    permission = Permission.SECURITY_WRITE
     name: str = ""
     """Empty for all endpoints."""
     only_failed: bool = False

@@ -8,8 +8,8 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable
 
-from coopnode.accounts.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.integrations.names import parse_name
@@ -43,13 +43,18 @@ def authorize(tx: Transaction, secret: str, scopes: Iterable[Permission], now_ms
     if _is_expired(token, now_ms):
         raise NodeError("The API token has expired. Create a new one.", status=401, code="invalid_token")
     if missing := [scope for scope in scopes if scope not in token.scopes.split()]:
-        raise NodeError(
-            "The API token lacks these scopes: {scopes}. Create one that has them.",
-            scopes=", ".join(missing),
-            status=403,
-            code="insufficient_scope",
-        )
+        raise missing_scopes_error(missing)
     return token
+
+
+def missing_scopes_error(scopes: Iterable[Permission]) -> NodeError:
+    """Return the error for a token that lacks scopes."""
+    return NodeError(
+        "The API token lacks these scopes: {scopes}. Create one that has them.",
+        scopes=", ".join(scopes),
+        status=403,
+        code="insufficient_scope",
+    )
 
 
 def list_tokens(tx: Transaction, context: NodeContext, _: ListApiTokens) -> ApiTokenList:

@@ -10,6 +10,7 @@ from msgspec import Meta, Struct
 from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
 from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -84,6 +85,7 @@ class BarcodeSuggestion(Struct):
 class SetStock(RpcRequest[StockChanged], tag="stock.set"):
     """Set a product's stock quantity or availability."""
 
+    permission = Permission.STOCK_WRITE
     sku: str
     quantity_milli: int | None = None
     available: bool | None = None
@@ -107,14 +109,21 @@ class StockBatchChanged(PublishResult):
 class ChangeStock(RpcRequest[StockBatchChanged], tag="stock.change"):
     """Set or adjust the stock of several products: all of them, or none."""
 
+    permission = Permission.STOCK_WRITE
     changes: list[StockChange]
     stop_at_zero: bool = False
     """Set a quantity that would be negative to zero instead of failing."""
+
+    @property
+    def sku(self) -> str:
+        """The changed SKUs, for the audit log."""
+        return ",".join(dict.fromkeys(change.sku for change in self.changes))
 
 
 class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
     """Create or replace a listing."""
 
+    permission = Permission.PRODUCTS_WRITE
     sku: str
     listing: Json
     """The fields of the listing record, which the protocol layer validates."""
@@ -124,18 +133,21 @@ class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
 class RemoveListing(RpcRequest[ListingChanged], tag="stock.remove"):
     """Remove a listing and its stock from the catalog."""
 
+    permission = Permission.PRODUCTS_WRITE
     sku: str
 
 
 class GetInventoryItem(RpcRequest[InventoryItemDetails], tag="stock.show"):
     """Get one of the member's listings."""
 
+    permission = Permission.PRODUCTS_READ
     sku: str
 
 
 class ListInventory(RpcRequest[InventoryPage], tag="stock.list"):
     """List the member's listings."""
 
+    permission = Permission.PRODUCTS_READ
     limit: int = 1_000
     offset: int = 0
     text: str = ""
@@ -160,6 +172,7 @@ class ProductVariants(Struct):
 class GetProductVariants(RpcRequest[ProductVariants], tag="stock.variants"):
     """Get a listing and the other variants of the same product."""
 
+    permission = Permission.PRODUCTS_READ
     sku: str
 
 
@@ -179,6 +192,7 @@ class VariantInput(Struct):
 class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):
     """Save the listings of a product, all or none. An error about a SKU in use names the field `sku<index>`."""
 
+    permission = Permission.PRODUCTS_WRITE
     variants: Annotated[list[VariantInput], Meta(min_length=1)]
     removed_skus: tuple[str, ...] = ()
 
@@ -201,15 +215,21 @@ class ProductsUpdated(PublishResult):
 class UpdateProducts(RpcRequest[ProductsUpdated], tag="stock.update"):
     """Apply one action to several listings. Those for which it fails are reported, and the others are changed."""
 
+    permission = Permission.PRODUCTS_WRITE
     skus: list[str]
     action: Literal["publish", "unpublish", "delete", "set_stock", "set_price", "adjust_price", "set_category"]
     value: str = ""
     """The quantity, price, change in percent (such as -10) or category path, as a user would type it."""
 
+    def list_permissions(self) -> list[Permission]:
+        """Setting the stock needs no right to change products."""
+        return [Permission.STOCK_WRITE if self.action == "set_stock" else self.permission]
+
 
 class LookUpBarcode(RpcRequest[BarcodeSuggestion], tag="stock.lookup"):
     """Suggest listing fields from other members' listings with the same GTIN. Needs a running node."""
 
+    permission = Permission.PRODUCTS_READ
     gtin: str
 
 
@@ -330,6 +350,8 @@ class ExportedFile(Struct):
 class BeginImport(RpcRequest[ImportStarted], tag="import.begin"):
     """Start staging a new import, discarding any uncommitted one."""
 
+    permission = Permission.PRODUCTS_WRITE
+    is_audited = False
     is_long_running = True
     fingerprint: bytes = b""
     """A hash of the file and the options, by which an unchanged file is recognized."""
@@ -338,6 +360,8 @@ class BeginImport(RpcRequest[ImportStarted], tag="import.begin"):
 class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
     """Add listing patches and stock records to the unpublished import in progress."""
 
+    permission = Permission.PRODUCTS_WRITE
+    is_audited = False
     is_long_running = is_binary = True
     rows: Sequence[tuple[str, bytes, bytes | None]]
     """(collection, key, encoded value). Not structs, because an import can have millions."""
@@ -346,6 +370,7 @@ class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
 class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
     """Compare the staged import with the inventory, and prepare it for `CommitImport`."""
 
+    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
     format_name: str = ""
     is_complete: bool = False
@@ -355,6 +380,7 @@ class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
 class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):
     """Accept a previewed import. Call `ContinueImport` while batches remain, or the node does so by itself."""
 
+    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
     plan_id: str
     file_name: str
@@ -365,22 +391,28 @@ class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):
 class ContinueImport(RpcRequest[ImportStatus], tag="import.continue"):
     """Apply the next batch of a committed import or undo. The last one publishes all changes at once."""
 
+    permission = Permission.PRODUCTS_WRITE
+    is_audited = False
     is_long_running = True
 
 
 class FinishImport(RpcRequest[ImportPublished], tag="import.finish"):
     """Publish the staged import in one transaction, without a preview. It cannot be undone."""
 
+    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
 
 
 class GetLastImport(RpcRequest[ImportStatus], tag="import.last"):
     """Get the last import that changed anything."""
 
+    permission = Permission.PRODUCTS_WRITE
+
 
 class UndoImport(RpcRequest[ImportStatus], tag="import.undo"):
     """Reverse the last import, keeping later sales and edits. Call `ContinueImport` while batches remain."""
 
+    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
     imported_at_ms: int | None = None
     """Fail unless this is the time of the last import."""
@@ -389,6 +421,7 @@ class UndoImport(RpcRequest[ImportStatus], tag="import.undo"):
 class ExportInventory(RpcRequest[ExportedFile], tag="stock.export"):
     """Write all of the member's listings to a file on the node's machine."""
 
+    permission = Permission.PRODUCTS_READ
     is_long_running = True
     file: str
     format_name: str = "auto"
@@ -425,6 +458,7 @@ class ReorderRuleRemoved(Struct):
 class SetReorderRule(RpcRequest[ReorderRuleView], tag="reorder.set"):
     """Set a product's reorder point and what to buy when its stock falls to it."""
 
+    permission = Permission.PURCHASING_WRITE
     sku: str
     reorder_point_milli: int
     quantity: int = 1
@@ -435,8 +469,11 @@ class SetReorderRule(RpcRequest[ReorderRuleView], tag="reorder.set"):
 class RemoveReorderRule(RpcRequest[ReorderRuleRemoved], tag="reorder.remove"):
     """Remove a product's reorder rule."""
 
+    permission = Permission.PURCHASING_WRITE
     sku: str
 
 
 class ListReorderRules(RpcRequest[ReorderRuleList], tag="reorder.list"):
     """List the reorder rules."""
+
+    permission = Permission.PURCHASING_READ

@@ -9,6 +9,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import ProposalView
 
@@ -105,10 +106,13 @@ class ModerationLog(Struct):
 class GetModerationLog(RpcRequest[ModerationLog], tag="moderation.list"):
     """Return the holds and every operator's decisions."""
 
+    permission = Permission.MODERATION_READ
+
 
 class HideTarget(RpcRequest[HidingResult], tag="moderation.hide"):
     """Hide a listing or member on this site, tell all members why, and close the open reports about it."""
 
+    permission = Permission.MODERATION_WRITE
     member: str
     reason: str
     sku: str = ""
@@ -117,6 +121,7 @@ class HideTarget(RpcRequest[HidingResult], tag="moderation.hide"):
 class UnhideTarget(RpcRequest[HidingResult], tag="moderation.unhide"):
     """Show a listing or member on this site again."""
 
+    permission = Permission.MODERATION_WRITE
     member: str
     sku: str = ""
 
@@ -127,6 +132,7 @@ class ProposeHold(RpcRequest[ProposalView], tag="moderation.hold"):
     With `is_interim`, which only a steward can use, the hold applies until the vote decides or the hold lapses.
     """
 
+    permission = Permission.GOVERNANCE_VOTE
     member: str
     reason: str
     for_ms: int
@@ -139,6 +145,7 @@ class ProposeHold(RpcRequest[ProposalView], tag="moderation.hold"):
 class ListReports(RpcRequest[ReportList], tag="moderation.reports"):
     """Return buyers' reports to this site."""
 
+    permission = Permission.MODERATION_READ
     include_decided: bool = False
     limit: int = 100
     offset: int = 0
@@ -147,5 +154,6 @@ class ListReports(RpcRequest[ReportList], tag="moderation.reports"):
 class DismissReport(RpcRequest[ReportView], tag="moderation.dismiss"):
     """Close a report without hiding anything. The reporter is told the reason. `report` is a prefix of its ID."""
 
+    permission = Permission.MODERATION_WRITE
     report: str
     reason: str

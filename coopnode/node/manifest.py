@@ -7,6 +7,7 @@ MANIFEST = Manifest(
     operations={
         "operations": ["backup", "profile", "publish", "status", "takeover"],
         "succession.operations": ["coop"],
+        "network_operations": ["coop", "https"],
         "job_operations": ["job"],
     },
     jobs={

@@ -16,6 +16,7 @@ from coopnode.catalog.schemas import (
     ThrottledMemberSchema,
 )
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
 from coopnode.governance.rpc_schemas import OperatorAlert
@@ -72,6 +73,8 @@ class StartSyncResult(Struct):
 class StartSync(RpcRequest[StartSyncResult], tag="sync.start"):
     """Start syncing with all connected peers."""
 
+    permission = Permission.SETTINGS_WRITE
+
 
 class SyncReport(Struct):
     """Progress of the latest sync with peers that a user requested."""
@@ -91,6 +94,8 @@ class SyncReport(Struct):
 
 class GetSyncReport(RpcRequest[SyncReport], tag="sync.show"):
     """Return the progress of the latest sync with peers that a user requested."""
+
+    permission = Permission.SETTINGS_READ
 
 
 # Peers
@@ -134,6 +139,8 @@ class PeerList(Struct):
 
 class ListPeers(RpcRequest[PeerList], tag="peers"):
     """List the connected peers."""
+
+    permission = Permission.SETTINGS_READ
 
 
 # Status
@@ -199,6 +206,8 @@ class NodeStatus(PublishResult):
 class GetStatus(RpcRequest[NodeStatus], tag="status"):
     """Return the node's status."""
 
+    permission = Permission.SETTINGS_READ
+
 
 # Publishing
 
@@ -206,9 +215,13 @@ class GetStatus(RpcRequest[NodeStatus], tag="status"):
 class ForcePublish(RpcRequest[PublishResult], tag="publish"):
     """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
 
+    permission = Permission.SECURITY_WRITE
+
 
 class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
     """Resume publishing from this node after another node with the same keys was detected."""
+
+    permission = Permission.SECURITY_WRITE
 
 
 class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
@@ -231,10 +244,13 @@ class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
 class GetProfile(RpcRequest[ProfileSchema], tag="profile.show"):
     """Get the member's profile, including unpublished changes."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class SetProfile(RpcRequest[PublishResult], tag="profile.set"):
     """Publish the member's profile, replacing the previous one."""
 
+    permission = Permission.SETTINGS_WRITE
     profile: ProfileInput
 
 
@@ -252,6 +268,7 @@ class LoginLink(Struct):
 class CreateLoginLink(RpcRequest[LoginLink], tag="login"):
     """Create an admin login link for a user, or else for the owner, who is created if the node has no users."""
 
+    permission = Permission.USERS_WRITE
     username: str = ""
     is_invitation: bool = False
     """Whether the link is sent to someone else, who gets days instead of minutes to open it."""
@@ -274,6 +291,8 @@ class NotificationTestReport(Struct):
 class SendTestNotification(RpcRequest[NotificationTestReport], tag="notify"):
     """Send the operator a test notification."""
 
+    permission = Permission.SECURITY_WRITE
+
 
 class BackupSource(Struct):
     """The member and co-op that a backup belongs to."""
@@ -286,6 +305,8 @@ class BackupSource(Struct):
 class SnapshotDatabase(RpcRequest[BackupSource], tag="backup.snapshot"):
     """Copy the database to a fixed path in the data directory."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Created a backup")
     is_long_running: ClassVar[bool] = True
 
 
@@ -295,6 +316,8 @@ class Acknowledgment(Struct):
 
 class StopNode(RpcRequest[Acknowledgment], tag="stop"):
     """Ask the node to shut down."""
+
+    permission = Permission.SECURITY_WRITE
 
 
 class ReloadedSettings(Struct):
@@ -307,9 +330,13 @@ class ReloadedSettings(Struct):
 class ReloadSettings(RpcRequest[ReloadedSettings], tag="config.reload"):
     """Apply the settings from the file that need no restart."""
 
+    permission = Permission.SETTINGS_WRITE
+
 
 class RestartNode(RpcRequest[Acknowledgment], tag="restart"):
     """Ask the node to restart without closing its port."""
+
+    permission = Permission.SETTINGS_WRITE
 
 
 # Hosting
@@ -350,14 +377,18 @@ class ChangedJobs(Struct):
 class ListFailedJobs(RpcRequest[FailedJobList], tag="job.list"):
     """List the failed jobs."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class RetryJobs(RpcRequest[ChangedJobs], tag="job.retry"):
     """Try the failed job with this ID again, or all of this kind."""
 
+    permission = Permission.SETTINGS_WRITE
     job: str
 
 
 class DiscardJobs(RpcRequest[ChangedJobs], tag="job.discard"):
     """Delete the failed job with this ID, or all of this kind."""
 
+    permission = Permission.SECURITY_WRITE  # a job can be the owner's notice of changed credentials
     job: str

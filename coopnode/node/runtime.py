@@ -12,14 +12,15 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
 from functools import partial
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from coopnode.accounts import audit
+from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.lazy_imports import lazy_imports
@@ -257,8 +258,23 @@ class NodeRuntime:
         await self.run_post_commit(post_commit, None)
         return result
 
+    async def execute_as(
+        self, actor: Actor, request: RpcRequest[T], run: Callable[[Any], Awaitable[T]] | None = None
+    ) -> T:
+        """Run an RPC operation if *actor* may, and write the audit log. Raises as `execute` and `Actor.require` do.
+
+        *run* takes the place of `execute` for an operation that needs the web server's state.
+        """
+        operation, stored_count = registry.find_operation(get_operation_name(type(request))), len(actor.events)
+        try:
+            with actor.perform(request, is_read_only=operation is None or operation.is_read_only):
+                return await (run or self.execute)(request)
+        finally:
+            for event in actor.events[stored_count:]:
+                await self.record_audit_event(event)
+
     async def execute(self, request: RpcRequest[T]) -> T:
-        """Run an RPC operation and return its result. Raises NodeError or StorageError."""
+        """Run an RPC operation on the node's own behalf. Raises NodeError or StorageError."""
         on_node = registry.get_operation(get_operation_name(type(request))).on_node
         result: T = await (on_node(self, request) if on_node else self.transact(request))
         return result

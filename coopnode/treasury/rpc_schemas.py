@@ -10,6 +10,7 @@ from msgspec import Struct
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -241,6 +242,7 @@ class ProofRequestResult(Struct):
 class GetTreasuryReport(RpcRequest[TreasuryReportView], tag="treasury.show"):
     """Return the treasury report. The period defaults to the current year."""
 
+    permission = Permission.TREASURY_READ
     period: str = ""
 
 
@@ -256,12 +258,14 @@ class SpendingCover(Struct):
 class GetSpendingCover(RpcRequest[SpendingCover], tag="treasury.cover"):
     """Return whether the treasury covers a spending proposal. `proposal` is a prefix of its ID."""
 
+    permission = Permission.TREASURY_READ
     proposal: str
 
 
 class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"):
     """Record a payment to or from the co-op in the accounting journal. Treasurer only."""
 
+    permission = Permission.TREASURY_WRITE
     kind: str
     amount: str
     currency: str = ""
@@ -284,6 +288,7 @@ class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"
 class ReverseJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.reverse"):
     """Void the journal entry whose ID starts with `entry`. Treasurer only."""
 
+    permission = Permission.TREASURY_WRITE
     entry: str
     reason: str
 
@@ -291,12 +296,15 @@ class ReverseJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.revers
 class SetTreasuryAccount(RpcRequest[RecordedJournalEntry], tag="treasury.set_account"):
     """Publish the co-op's bank account, which appears on all statements. Treasurer only."""
 
+    permission = Permission.BANK_DETAILS_WRITE
+    sensitive_action = Message("Changed the co-op's bank account")
     account: TreasuryBankAccount
 
 
 class GetStatement(RpcRequest[StatementReportView], tag="treasury.statement"):
     """Return a member's billing statement, by default this member's for the last complete month."""
 
+    permission = Permission.TREASURY_READ
     period: str = ""
     member: str = ""
 
@@ -304,12 +312,14 @@ class GetStatement(RpcRequest[StatementReportView], tag="treasury.statement"):
 class ExportStatements(RpcRequest[TreasuryExport], tag="treasury.export_statements"):
     """Export all members' billing statements as CSV."""
 
+    permission = Permission.TREASURY_READ
     period: str = ""
 
 
 class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid"):
     """Record that a member's monthly billing statement was paid. Treasurer only."""
 
+    permission = Permission.TREASURY_WRITE
     member: str
     period: str = ""
     currency: str = ""
@@ -320,6 +330,7 @@ class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid
 class RequestProof(RpcRequest[ProofRequestResult], tag="treasury.request_proof"):
     """Ask a seller and a buyer for the signed orders behind their differing reports for a month. Treasurer only."""
 
+    permission = Permission.TREASURY_WRITE
     seller: str
     buyer: str
     period: str = ""
@@ -329,6 +340,7 @@ class RequestProof(RpcRequest[ProofRequestResult], tag="treasury.request_proof")
 class SetNodeCost(RpcRequest[PublishResult], tag="treasury.set_cost"):
     """Publish this node's monthly running cost. An empty amount or 0 removes it."""
 
+    permission = Permission.TREASURY_WRITE
     amount: str
     currency: str = ""
     description: str = ""
@@ -337,6 +349,7 @@ class SetNodeCost(RpcRequest[PublishResult], tag="treasury.set_cost"):
 class ExportJournal(RpcRequest[TreasuryExport], tag="treasury.export"):
     """Export the co-op's accounting journal as "hledger" or "csv"."""
 
+    permission = Permission.TREASURY_READ
     format: str = "hledger"
     period: str = ""
 
@@ -383,10 +396,14 @@ class OwnMandates(Struct):
 class GetMandate(RpcRequest[OwnMandates], tag="treasury.mandate"):
     """Return requests for a mandate, this member's mandate and the announced debits."""
 
+    permission = Permission.TREASURY_READ
+
 
 class GrantMandate(RpcRequest[OwnMandates], tag="treasury.grant_mandate"):
     """Give the treasurer a SEPA direct debit mandate, which replaces any earlier one."""
 
+    permission = Permission.BANK_DETAILS_WRITE
+    sensitive_action = Message("Changed bank details or mandates for direct debits")
     creditor_id: str
     """The creditor that the member agrees to, which must be the one in the request."""
     account_holder: str
@@ -398,6 +415,8 @@ class GrantMandate(RpcRequest[OwnMandates], tag="treasury.grant_mandate"):
 
 class RevokeMandate(RpcRequest[OwnMandates], tag="treasury.revoke_mandate"):
     """Revoke this member's direct debit mandate."""
+
+    permission = Permission.TREASURY_WRITE
 
 
 class CreditorSettings(Struct, frozen=True):
@@ -418,6 +437,8 @@ class MandateRequestResult(Struct):
 class RequestMandates(RpcRequest[MandateRequestResult], tag="treasury.request_mandates"):
     """Save the creditor details and ask the members for mandates. Treasurer only."""
 
+    permission = Permission.BANK_DETAILS_WRITE
+    sensitive_action = Message("Changed bank details or mandates for direct debits")
     creditor: CreditorSettings
 
 
@@ -462,12 +483,14 @@ class CollectionPlan(Struct):
 class GetCollectionPlan(RpcRequest[CollectionPlan], tag="treasury.collection_plan"):
     """Return what can be collected for a month, by default the last complete one. Treasurer only."""
 
+    permission = Permission.TREASURY_READ
     period: str = ""
 
 
 class CollectStatements(RpcRequest[DirectDebitFile], tag="treasury.collect"):
     """Announce direct debits for a month's unpaid statements and return the file. Treasurer only."""
 
+    permission = Permission.TREASURY_WRITE
     period: str = ""
     date: str = ""
     """The collection date, such as 2027-01-10. By default, the earliest possible."""
@@ -480,4 +503,5 @@ class CollectStatements(RpcRequest[DirectDebitFile], tag="treasury.collect"):
 class GetDirectDebitFile(RpcRequest[DirectDebitFile], tag="treasury.debit_file"):
     """Return an earlier direct debit file again. Treasurer only."""
 
+    permission = Permission.TREASURY_READ
     file_id: str

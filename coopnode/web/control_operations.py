@@ -8,8 +8,7 @@ from typing import Any
 
 import msgspec
 
-from coopnode.accounts import audit as audit_log
-from coopnode.accounts.rpc_schemas import AuditOutcome
+from coopnode.accounts.actors import Actor
 from coopnode.catalog import barcode_lookup
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
@@ -18,7 +17,7 @@ from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NodeError
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
-from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
+from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation
 from coopnode.governance.rpc_schemas import (
     BallotStatus,
     ConfirmBallot,
@@ -35,13 +34,11 @@ from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, S
 from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
-from coopnode.node.https.rpc_schemas import RenewCertificate
 from coopnode.node.liveness import report as liveness
 from coopnode.node.notifications import scheduler
-from coopnode.node.registry import find_operation, get_operation
+from coopnode.node.registry import get_operation
 from coopnode.node.rpc_schemas import (
     Acknowledgment,
-    CreateLoginLink,
     GetStatus,
     GetSyncReport,
     ListPeers,
@@ -60,11 +57,9 @@ from coopnode.node.rpc_schemas import (
 )
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.secret_polls import fetch_export_records
-from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.p2p.sync.manual_sync import OnDemandSync
-from coopnode.web.middleware import admin_sessions
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import ReadinessChecker
@@ -75,16 +70,8 @@ from coopnode.web.shutdown import ShutdownController
 
 with lazy_imports():
     from coopnode.governance import audit
-    from coopnode.governance.members import founding
     from coopnode.modules.hosting import management
     from coopnode.modules.shopping import api as shopping_api
-    from coopnode.node.succession import operations as succession
-
-_AUDITED_NODE_OPERATIONS = (
-    *(JoinCoop, JoinSuccessor, RunFeed, AcceptFeedChanges, ReportFeedSale, CreateLoginLink, RenewCertificate),
-    *(AddTenant, CreateTenantLogin, StartTenant, StopTenant),
-)
-"""The operations outside the registry that change stored data."""
 
 
 class ControlOperations:
@@ -110,8 +97,6 @@ class ControlOperations:
             MatchShoppingList: lambda request: self._shopping_api.match_for_member(request),
             PlanShoppingTrip: lambda request: self._shopping_api.plan_for_member(request),
             # Governance
-            JoinCoop: self._join_coop,
-            JoinSuccessor: self._join_successor,
             CreateInvitation: self._create_invitation,
             ConfirmBallot: self._confirm_ballot,
             ExportSecretPoll: self._export_secret_poll,
@@ -127,9 +112,7 @@ class ControlOperations:
             ListPeers: self._list_peers,
             StartSync: self._start_sync,
             GetSyncReport: self._get_sync_report,
-            CreateLoginLink: lambda request: admin_sessions.create_login_link(node, request),
             SendTestNotification: self._send_test_notification,
-            RenewCertificate: lambda request: node.certificates.renew(force=request.force),
             AddTenant: lambda request: self._tenants.add(request),
             CreateTenantLogin: lambda request: self._tenants.create_login(request),
             StartTenant: lambda request: self._tenants.start(request),
@@ -156,15 +139,7 @@ class ControlOperations:
         """Run the operation called *name* and audit it. Raises NodeError, StorageError, or ValueError for bad input."""
         request_type = next((known for known in self._node_operations if get_operation_name(known) == name), None)
         request = parse_request(request_type or get_operation(name).request_type, arguments)
-        operation, outcome = find_operation(name), AuditOutcome.FAILED
-        is_read_only = not isinstance(request, _AUDITED_NODE_OPERATIONS) and (not operation or operation.is_read_only)
-        try:
-            result = await self._node_operations.get(type(request), self._node.execute)(request)
-            outcome = AuditOutcome.OK
-        finally:
-            if event := audit_log.describe_command(request, outcome, is_read_only=is_read_only):
-                await self._node.record_audit_event(event)
-        return result
+        return await self._node.execute_as(Actor.for_terminal(), request, self._node_operations.get(type(request)))
 
     # Operations that need more than a transaction
 
@@ -224,15 +199,6 @@ class ControlOperations:
             is_catch_up_finished=status.is_catch_up_finished,
             is_in_sync=status.is_in_sync,
         )
-
-    async def _join_coop(self, request: JoinCoop) -> JoinResult:
-        result = await founding.join_coop(self._node.context, request)
-        await self._node.start_coop_services()
-        return result
-
-    async def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
-        fetched = await succession.fetch_successor(self._node.context, request)
-        return await self._node.write(succession.join_successor, self._node.context, *fetched)
 
     async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
         node = self._node

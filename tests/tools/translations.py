@@ -27,7 +27,7 @@ ROOT = Path(__file__).resolve().parents[2]
 MESSAGE_SOURCES = tuple(
     f"coopnode/{package}"
     for package in (
-        "accounts/audit_descriptions.py",
+        "accounts/rpc_schemas.py",
         "accounts/buyers",
         "catalog",
         "common",

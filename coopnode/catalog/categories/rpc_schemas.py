@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -38,11 +39,13 @@ class CategoryOverview(PublishResult):
 class ListCategories(RpcRequest[CategoryOverview], tag="category.list"):
     """List the co-op's categories, and how this member's own categories map onto them."""
 
+    permission = Permission.PRODUCTS_READ
     language: str = "en"
 
 
 class MapCategories(RpcRequest[PublishResult], tag="category.map"):
     """Choose the co-op category for some of this member's own categories and their subcategories."""
 
+    permission = Permission.PRODUCTS_WRITE
     choices: dict[str, str]
     """A co-op category's ID by the name of an own category. An empty ID restores the automatic mapping."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -28,6 +29,7 @@ class PlaceCoverage(Struct):
 class ImportPlaces(RpcRequest[PlaceCoverage], tag="place.import"):
     """Replace the places of every country that occurs in `areas`."""
 
+    permission = Permission.SETTINGS_WRITE
     is_long_running = True
 
     areas: list[PostalArea]
@@ -36,8 +38,11 @@ class ImportPlaces(RpcRequest[PlaceCoverage], tag="place.import"):
 class RemovePlaces(RpcRequest[PlaceCoverage], tag="place.remove"):
     """Delete the places of a country, given by name or code."""
 
+    permission = Permission.SETTINGS_WRITE
     country: str
 
 
 class ListPlaces(RpcRequest[PlaceCoverage], tag="place.list"):
     """List the countries whose places have been imported."""
+
+    permission = Permission.SETTINGS_READ

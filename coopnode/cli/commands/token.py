@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from coopnode.accounts.permissions import Role
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.permissions import Role
 from coopnode.integrations.rpc_schemas import API_SCOPES, AddApiToken, ApiTokenView, ListApiTokens, RevokeApiToken
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import click
 
-from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import (
     AddUser,
     AuditChannel,
@@ -19,6 +18,7 @@ from coopnode.accounts.rpc_schemas import (
 from coopnode.cli import output
 from coopnode.cli.commands.login import print_login_link
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.permissions import Role
 from coopnode.node.rpc_schemas import CreateLoginLink
 
 _ROLES = click.Choice([role.value for role in Role])

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.schemas import MembershipSchema, TellersResponse
 
@@ -25,6 +26,7 @@ class CreatedCoop(Struct):
 class CreateCoop(RpcRequest[CreatedCoop], tag="coop.create"):
     """Create a co-op with this member as its founder."""
 
+    permission = Permission.GOVERNANCE_VOTE
     name: str
     charter: str = "worker"
 
@@ -45,6 +47,7 @@ class CreatedInvitation(Struct):
 class CreateInvitation(RpcRequest[CreatedInvitation], tag="coop.invite"):
     """Create an invitation. The endpoints default to this node's URLs."""
 
+    permission = Permission.GOVERNANCE_VOTE
     uses: int = 1
     days: int = 14
     endpoints: list[str] | None = None
@@ -72,6 +75,7 @@ class InvitationList(Struct):
 class ListInvitations(RpcRequest[InvitationList], tag="coop.invitations"):
     """List this member's invitations. Their codes lead to `endpoints`, by default this node's configured URL."""
 
+    permission = Permission.GOVERNANCE_VOTE
     endpoints: list[str] | None = None
 
 
@@ -84,6 +88,7 @@ class RevokedInvitation(Struct):
 class RevokeInvitation(RpcRequest[RevokedInvitation], tag="coop.revoke_invitation"):
     """Revoke an invitation. Members that it has already admitted stay."""
 
+    permission = Permission.GOVERNANCE_VOTE
     id: str
 
 
@@ -101,6 +106,7 @@ class JoinResult(Struct):
 class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):
     """Fetch and verify a co-op's blocks, then apply for membership."""
 
+    permission = Permission.GOVERNANCE_VOTE
     is_long_running = True
 
     invitation: str
@@ -122,6 +128,8 @@ class CoopView(Struct):
 class GetCoop(RpcRequest[CoopView], tag="coop.show"):
     """Return the co-op's identity, policy and members."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 # Publishing safeguards
 
@@ -138,9 +146,13 @@ class MemberRoster(Struct):
 class GetRoster(RpcRequest[MemberRoster], tag="coop.roster"):
     """Return the members and their status."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 class GetTellers(RpcRequest[TellersResponse], tag="coop.tellers"):
     """Return the tellers and the holders of other elected offices."""
+
+    permission = Permission.GOVERNANCE_READ
 
 
 class MembershipApplication(Struct):
@@ -166,6 +178,8 @@ class ApplicationList(Struct):
 class ListApplications(RpcRequest[ApplicationList], tag="coop.applications"):
     """List the pending membership applications."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 class AttestationView(Struct):
     """An attestation that a member meets a criterion."""
@@ -180,6 +194,7 @@ class AttestationView(Struct):
 class AttestMember(RpcRequest[AttestationView], tag="coop.attest"):
     """Attest that a member or applicant meets a membership criterion."""
 
+    permission = Permission.GOVERNANCE_VOTE
     member: str
     criterion: str
     until_ms: int
@@ -196,6 +211,7 @@ class AvailableName(Struct):
 class CheckName(RpcRequest[AvailableName], tag="coop.check_name"):
     """Check that a trading name is not confusable with another member's."""
 
+    permission = Permission.GOVERNANCE_READ
     name: str
 
 
@@ -208,15 +224,21 @@ class MembershipChange(Struct):
 class LeaveCoop(RpcRequest[MembershipChange], tag="coop.leave"):
     """Leave the co-op."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Asked to leave the co-op")
     reason: str = ""
 
 
 class ReactivateMembership(RpcRequest[MembershipChange], tag="coop.reactivate"):
     """Restore the voting rights of this member, which is dormant after a period of inactivity."""
 
+    permission = Permission.GOVERNANCE_VOTE
+
 
 class CallToReconvene(RpcRequest[MembershipChange], tag="coop.reconvene"):
     """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
+
+    permission = Permission.GOVERNANCE_VOTE
 
 
 # Keys
@@ -246,6 +268,8 @@ class KeyStatus(Struct):
 class GetKey(RpcRequest[KeyStatus], tag="key.show"):
     """Return whether the co-op accepts this node's key."""
 
+    permission = Permission.SECURITY_WRITE
+
 
 class RotatedKey(Struct):
     """A new signing key."""
@@ -259,6 +283,8 @@ class RotatedKey(Struct):
 class RotateKey(RpcRequest[RotatedKey], tag="key.rotate"):
     """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Replaced the shop's signing key")
     recovery_key: str | None = None
     passphrase: str | None = None
 
@@ -272,6 +298,8 @@ class KeyEncryption(Struct):
 class SetKeyPassphrase(RpcRequest[KeyEncryption], tag="key.protect"):
     """Encrypt the key file with `new_passphrase`, or decrypt it if that is None."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Changed the key file's passphrase")
     passphrase: str | None = None
     new_passphrase: str | None = None
 
@@ -289,6 +317,8 @@ class RecoverySheet(Struct):
 class GetRecoverySheet(RpcRequest[RecoverySheet], tag="key.recovery_sheet"):
     """Verify a recovery key and return the contents of the printable sheet for it."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Exported the recovery sheet")
     recovery_key: str
 
 
@@ -302,6 +332,8 @@ class RecoveredIdentity(RecoverySheet):
 class RecoverKeys(RpcRequest[RecoveredIdentity], tag="key.recover"):
     """Create new keys for a member who has lost their node. Works only while the node is stopped."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Replaced the shop's signing key")
     invitation: str
     member: str
     """A name or ID."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import ProposalView
 
@@ -11,12 +12,14 @@ from coopnode.governance.rpc_schemas import ProposalView
 class WithdrawProposal(RpcRequest[ProposalView], tag="vote.withdraw"):
     """Withdraw this member's proposal before voting opens."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
 
 
 class AmendProposal(RpcRequest[ProposalView], tag="vote.amend"):
     """Move an amendment before voting opens, replacing this member's pending one. None keeps the current wording."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
     title: str | None = None
     text: str | None = None
@@ -29,12 +32,14 @@ class AmendProposal(RpcRequest[ProposalView], tag="vote.amend"):
 class EndorseAmendment(RpcRequest[ProposalView], tag="vote.endorse"):
     """Support a pending amendment. `amendment` is a prefix of its ID."""
 
+    permission = Permission.GOVERNANCE_VOTE
     amendment: str
 
 
 class NominateCandidate(RpcRequest[ProposalView], tag="vote.nominate"):
     """Add a candidate to an election before voting opens."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
     candidate: str
 
@@ -42,6 +47,7 @@ class NominateCandidate(RpcRequest[ProposalView], tag="vote.nominate"):
 class AnswerNomination(RpcRequest[ProposalView], tag="vote.candidacy"):
     """Accept or decline this member's nomination before voting closes. Declining is final."""
 
+    permission = Permission.GOVERNANCE_VOTE
     proposal: str
     accept: bool
 
@@ -56,6 +62,7 @@ class ResignationResult(Struct):
 class ResignOffice(RpcRequest[ResignationResult], tag="coop.resign"):
     """Resign from an elected office, by default the only one that this member holds."""
 
+    permission = Permission.GOVERNANCE_VOTE
     office: str | None = None
 
 
@@ -80,13 +87,18 @@ class ProxyOverview(Struct):
 class GetProxies(RpcRequest[ProxyOverview], tag="proxy.show"):
     """Return the proxies that this member has given or holds."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 class GiveProxy(RpcRequest[ProxyOverview], tag="proxy.give"):
     """Let another member vote for this one in open polls, replacing any earlier proxy."""
 
+    permission = Permission.GOVERNANCE_VOTE
     holder: str
     duration_ms: int
 
 
 class RevokeProxy(RpcRequest[ProxyOverview], tag="proxy.revoke"):
     """Revoke this member's proxy, also for the polls that are open now."""
+
+    permission = Permission.GOVERNANCE_VOTE

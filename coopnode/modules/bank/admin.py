@@ -10,9 +10,9 @@ from datetime import date
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_calendar_date, translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.bank.csv_columns import FIELD_LABELS
 from coopnode.modules.bank.csv_reader import DATE_ORDERS, CsvLayout, CsvLayoutError
@@ -54,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             (status for status in TransactionStatus if status == request.query.get("status")), TransactionStatus.REVIEW
         )
         page = int(text) if re.fullmatch("[1-9][0-9]{0,5}", text := request.query.get("page", "")) else 1
-        listed = await admin.node.execute(ListBankTransactions(status, (page - 1) * PAGE_SIZE))
+        listed = await admin.execute(request, ListBankTransactions(status, (page - 1) * PAGE_SIZE))
         context = _DEFAULT_CONTEXT | values
         context |= {
             "listed": listed,
@@ -79,9 +79,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             data = await _read_upload(request, form)
             layout = _parse_layout(form, admin.node.context.config.currency)
             statements = await asyncio.to_thread(read_statements, data, layout)
-            report = await admin.node.execute(ImportBankStatements(statements, "ignore_balances" in form))
+            report = await admin.execute(request, ImportBankStatements(statements, "ignore_balances" in form))
             while report.has_queued:
-                report.add(await admin.node.execute(RecordBankTransactions()))
+                report.add(await admin.execute(request, RecordBankTransactions()))
             values["report"] = report
         except NodeError as error:
             values["error_message"] = translate_message(error)
@@ -104,7 +104,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             ),
         }
         try:
-            await admin.node.execute(decisions[request.match_info["decision"]])
+            await admin.execute(request, decisions[request.match_info["decision"]])
         except NodeError as error:
             return await render(request, {"error_message": translate_message(error)})
         return see_other(PATH, done=f"bank_{request.match_info['decision']}")
@@ -112,13 +112,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def download_transfers(request: web.Request, _: Form) -> web.StreamResponse:
         """Download a SEPA credit transfer file for all unpaid purchases."""
         try:
-            transfers = await admin.node.execute(ExportTransfers([]))
+            transfers = await admin.execute(request, ExportTransfers([]))
         except NodeError as error:
             return await render(request, {"error_message": translate_message(error)})
         return download_response(transfers.xml, "transfers.xml", "application/xml")
 
     yield admin.form_route(f"{PATH}/transfers", download_transfers, Permission.PAYMENTS_WRITE)
-    yield admin.page_route(PATH, show_transactions, Permission.PAYMENTS_READ)
+    yield admin.page_route(PATH, show_transactions, ListBankTransactions)
     yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
     yield admin.form_route(PATH + "/{decision:assign|ignore|reopen}", decide, Permission.PAYMENTS_WRITE)
 

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.bank.models import BankStatement
 
@@ -109,10 +110,13 @@ class BankImportReport(RecordingResult):
 class RecordBankTransactions(RpcRequest[RecordingResult], tag="bank.record"):
     """Record the next batch of imported transactions on the orders that they name."""
 
+    permission = Permission.PAYMENTS_WRITE
+
 
 class ImportBankStatements(RpcRequest[BankImportReport], tag="bank.import"):
     """Store and match all entries of one file, or none. Then call `RecordBankTransactions` while any are queued."""
 
+    permission = Permission.PAYMENTS_WRITE
     is_long_running = True
     statements: list[BankStatement]
     ignore_balances: bool = False
@@ -130,6 +134,7 @@ class BankTransactionList(Struct):
 class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
     """List imported transactions."""
 
+    permission = Permission.PAYMENTS_READ
     status: TransactionStatus = TransactionStatus.REVIEW
     offset: int = 0
 
@@ -137,6 +142,7 @@ class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
 class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
     """Record a transaction under review on a sale: a credit as a payment, a debit as a refund or a reversal."""
 
+    permission = Permission.PAYMENTS_WRITE
     transaction: str
     order: str
     amount: str = ""
@@ -148,12 +154,14 @@ class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
 class IgnoreBankTransaction(RpcRequest[BankTransactionView], tag="bank.ignore"):
     """Decide that the rest of a transaction under review does not belong to any order."""
 
+    permission = Permission.PAYMENTS_WRITE
     transaction: str
 
 
 class ReopenBankTransaction(RpcRequest[BankTransactionView], tag="bank.reopen"):
     """Take a transaction off its orders and return it to review."""
 
+    permission = Permission.PAYMENTS_WRITE
     transaction: str
 
 
@@ -176,6 +184,7 @@ class TransferFile(Struct):
 class ExportTransfers(RpcRequest[TransferFile], tag="bank.transfers"):
     """Return a pain.001 file for this member's unpaid purchases. The account defaults to the invoice settings."""
 
+    permission = Permission.PAYMENTS_WRITE
     orders: list[str]
     """Order numbers or IDs; empty for all unpaid purchases."""
     whole_cart: bool = False

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
+from coopnode.common.permissions import Permission
 from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, GetFeedWebhook, ListFeeds, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
@@ -36,7 +36,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_list(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        result = await node.execute(ListFeeds())
+        result = await admin.execute(request, ListFeeds())
         values = {
             "feeds": result.feeds,
             "form_values": {name: form.get(name, "") for name in _FIELDS},
@@ -51,8 +51,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
         try:
             # The browser may be remote, so it must not gain access to this machine's files or local network.
-            await node.execute(
-                AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+            await admin.execute(
+                request, AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
             )
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
@@ -64,8 +64,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render_feed(request)
 
     async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
-        feed = await node.execute(GetFeedLog(request.match_info["name"], RUNS_SHOWN))
-        webhook = await node.execute(GetFeedWebhook(feed.name))
+        feed = await admin.execute(request, GetFeedLog(request.match_info["name"], RUNS_SHOWN))
+        webhook = await admin.execute(request, GetFeedWebhook(feed.name))
         values = {"feed": feed, "preview": preview, "webhook": webhook}
         return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
@@ -81,17 +81,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             get_scheduler(node).wake(name, FeedTrigger.MANUAL, accept=action == "accept")
             return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
         if action in ("pause", "resume"):
-            await node.execute(PauseFeed(name, paused=action == "pause"))
+            await admin.execute(request, PauseFeed(name, paused=action == "pause"))
             get_scheduler(node).wake()
             return see_other(f"{FEEDS_PATH}/{name}")
         if action == "remove":
-            await node.execute(RemoveFeed(name))
+            await admin.execute(request, RemoveFeed(name))
             return see_other(FEEDS_PATH, done="feed_removed")
         raise InvalidInputError("Unknown form action.")
 
-    yield admin.page_route(FEEDS_PATH, list_feeds, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(FEEDS_PATH, add_feed, Permission.PRODUCTS_WRITE)
-    yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(FEEDS_PATH, list_feeds, ListFeeds)
+    yield admin.form_route(FEEDS_PATH, add_feed, AddFeed)
+    yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed, GetFeedLog)
     yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action, Permission.PRODUCTS_WRITE)
 
 

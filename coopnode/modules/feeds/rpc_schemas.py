@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.feeds.models import FeedConfig, MissingProductPolicy
 from coopnode.modules.feeds.run_log import FeedRunResult
@@ -65,6 +66,7 @@ class FeedWebhook(Struct):
 class AddFeed(RpcRequest[FeedView], tag="feed.add"):
     """Add a feed. The settings are those of `FeedConfig`; an empty `kind` is inferred from `source`."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
     source: str
     kind: str = ""
@@ -82,10 +84,13 @@ class AddFeed(RpcRequest[FeedView], tag="feed.add"):
 class ListFeeds(RpcRequest[FeedList], tag="feed.list"):
     """List the feeds and their status."""
 
+    permission = Permission.PRODUCTS_WRITE
+
 
 class GetFeedLog(RpcRequest[FeedLog], tag="feed.log"):
     """Get an inventory feed with its recent syncs and the sales reported back to its source."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
     limit: int = 20
 
@@ -93,12 +98,14 @@ class GetFeedLog(RpcRequest[FeedLog], tag="feed.log"):
 class GetFeedWebhook(RpcRequest[FeedWebhook], tag="feed.webhook"):
     """Get a feed's webhook URL and signing secret."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
 
 
 class PauseFeed(RpcRequest[FeedView], tag="feed.pause"):
     """Pause or resume a feed."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
     paused: bool = True
 
@@ -106,12 +113,14 @@ class PauseFeed(RpcRequest[FeedView], tag="feed.pause"):
 class RemoveFeed(RpcRequest[FeedView], tag="feed.remove"):
     """Remove a feed, keeping its listings."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
 
 
 class RunFeed(RpcRequest[FeedRunResult], tag="feed.run"):
     """Sync an inventory feed now. Needs a running node."""
 
+    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
     name: str
     dry_run: bool = False
@@ -120,6 +129,7 @@ class RunFeed(RpcRequest[FeedRunResult], tag="feed.run"):
 class AcceptFeedChanges(RpcRequest[FeedRunResult], tag="feed.accept"):
     """Sync a feed and approve the changes that the safety checks blocked last time. Needs a running node."""
 
+    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
     name: str
 
@@ -127,6 +137,7 @@ class AcceptFeedChanges(RpcRequest[FeedRunResult], tag="feed.accept"):
 class ReportFeedSale(RpcRequest[FeedSaleView], tag="feed.report_sale"):
     """Deduct a sale from the stock in a feed's source system. Needs a running node."""
 
+    permission = Permission.STOCK_WRITE
     is_long_running = True
     name: str
     sku: str

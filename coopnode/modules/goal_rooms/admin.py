@@ -9,10 +9,10 @@ from collections.abc import Iterable, Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import calendar, guest_links
 from coopnode.modules.goal_rooms import forms as goal_room_forms
@@ -89,7 +89,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
                 raise InvalidInputError("Specify either a member or a guest.")
-            result = await node.execute(
+            result = await admin.execute(
+                request,
                 CreateRoom(
                     title,
                     goal_room_forms.parse_invitees(form),
@@ -98,7 +99,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     buyer=fields["buyer"],
                     prospect=fields["prospect"],
                     email=fields["email"],
-                )
+                ),
             )
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
@@ -107,7 +108,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_room(request: web.Request) -> web.StreamResponse:
         """Show a goal room and mark it as read."""
         response = await render_room(request, {}, "")
-        await node.execute(MarkRoomSeen(request.match_info["room"]))
+        await admin.execute(request, MarkRoomSeen(request.match_info["room"]))
         return response
 
     async def render_room(
@@ -138,7 +139,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         room = request.match_info["room"]
         try:
             name, content = await goal_room_forms.read_upload(request, admin.get_session_token(request))
-            await node.execute(AttachRoomFile(room, name, content))
+            await admin.execute(request, AttachRoomFile(room, name, content))
         except InvalidInputError as error:
             return await render_room(request, {}, translate_message(error), 400)
         return goal_room_forms.redirect_to_result(f"{PATH}/{room}", "messages")
@@ -151,7 +152,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def reset_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
         """Replace the private link of the goal room guest named in `guest`, and show the new one."""
         try:
-            result = await node.execute(ResetGuestLink(request.match_info["room"], form.get("guest", "")))
+            result = await admin.execute(request, ResetGuestLink(request.match_info["room"], form.get("guest", "")))
         except NodeError as error:
             return await render_list(request, {}, translate_message(error), 400)
         return see_other(f"{PATH}?link={result.room}-{result.seat}#link")
@@ -159,7 +160,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
         """Erase the guest named in `guest`."""
         try:
-            await node.execute(EraseRoomGuest(request.match_info["room"], form.get("guest", "")))
+            await admin.execute(request, EraseRoomGuest(request.match_info["room"], form.get("guest", "")))
         except NodeError as error:
             return await render_list(request, {}, translate_message(error), 400)
         return see_other(PATH, done="guest_erased")
@@ -173,31 +174,31 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
         return download_response(text, "plan.ics", calendar.MEDIA_TYPE)
 
-    async def reset_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
+    async def reset_calendar_url(request: web.Request, _: Form) -> web.StreamResponse:
         """Replace the member's private calendar URL, invalidating the old one."""
-        await node.execute(GetCalendarUrl(reset=True))
+        await admin.execute(request, GetCalendarUrl(reset=True))
         return see_other(f"{PATH}#calendar")
 
     async def remove_room(request: web.Request, _: Form) -> web.StreamResponse:
         """Delete a goal room that was closed or that the member has left."""
         try:
-            await node.execute(RemoveRoom(request.match_info["room"]))
+            await admin.execute(request, RemoveRoom(request.match_info["room"]))
         except NodeError as error:
             return await render_room(request, {}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, list_rooms, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, create_room, Permission.PURCHASING_WRITE)
-    yield admin.form_route("/admin/calendar", reset_calendar_url, Permission.PURCHASING_WRITE)
+    yield admin.page_route(PATH, list_rooms, ListRoomGuests)
+    yield admin.form_route(PATH, create_room, CreateRoom)
+    yield admin.form_route("/admin/calendar", reset_calendar_url, GetCalendarUrl)
     yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)
     yield admin.form_route(f"{PATH}/{{room}}", post_action, Permission.PURCHASING_WRITE)
-    yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, Permission.PURCHASING_WRITE)
-    yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, Permission.PURCHASING_READ)
-    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, Permission.PURCHASING_WRITE)
+    yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, AttachRoomFile)
+    yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, GetRoomFile)
+    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link, ResetGuestLink)
+    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest, EraseRoomGuest)
+    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, RemoveRoom)
 
 
 def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:

@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import TestimonialSchema
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.goal_rooms.schemas import RoomActionResponse, RoomResponse
 from coopnode.sales.guests.rpc_schemas import ErasedGuestData
@@ -48,10 +49,13 @@ class RoomList(Struct):
 class ListRooms(RpcRequest[RoomList], tag="room.list"):
     """List the member's rooms."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class GetRoom(RpcRequest[RoomResponse], tag="room.show"):
     """Get a room as one participant sees it."""
 
+    permission = Permission.PURCHASING_READ
     room: str
     seat: int = 0
     is_complete: bool = False
@@ -67,6 +71,8 @@ class RoomReference(Struct):
 class MarkRoomSeen(RpcRequest[RoomReference], tag="room.mark_seen"):
     """Mark a room as viewed, so that new changes trigger notifications again."""
 
+    permission = Permission.PURCHASING_READ
+    is_audited = False
     room: str
     seat: int = 0
 
@@ -82,6 +88,7 @@ class RoomInvitation(RoomResponse, frozen=True, kw_only=True):
 class CreateRoom(RpcRequest[RoomInvitation], tag="room.create"):
     """Create a goal room with this member as its buyer, or as a seller if `buyer` or `prospect` is given."""
 
+    permission = Permission.PURCHASING_WRITE
     title: str
     invite: Sequence[str] = ()
     """Members to invite as sellers."""
@@ -105,6 +112,7 @@ class CreateRoom(RpcRequest[RoomInvitation], tag="room.create"):
 class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action"):
     """Perform a named action in a room."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
     action: str
     data: ActionFields
@@ -114,6 +122,7 @@ class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action
 class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
     """Invite either a member, or a guest by name."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
     member: str = ""
     guest: str = ""
@@ -127,12 +136,14 @@ class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
 class RemoveRoom(RpcRequest[RoomReference], tag="room.remove"):
     """Delete this node's copy of a room that was closed or left."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
 
 
 class AttachRoomFile(RpcRequest[RoomReference], tag="room.file.add"):
     """Attach a file to a room."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
     name: str
     content: bytes
@@ -149,6 +160,7 @@ class RoomFile(Struct):
 class GetRoomFile(RpcRequest[RoomFile], tag="room.file.get"):
     """Get an attachment by a prefix of its key or name."""
 
+    permission = Permission.PURCHASING_READ
     room: str
     file: str
     seat: int = 0
@@ -164,6 +176,7 @@ class CalendarUrl(Struct):
 class GetCalendarUrl(RpcRequest[CalendarUrl], tag="room.calendar"):
     """Get the member's calendar URL, creating it if necessary."""
 
+    permission = Permission.PURCHASING_WRITE
     reset: bool = False
     """Whether to replace the URL, which revokes the old one."""
 
@@ -194,6 +207,8 @@ class HostedGuestList(Struct):
 class ListRoomGuests(RpcRequest[HostedGuestList], tag="room.guest.list"):
     """List the goal room guests that this node hosts, even in rooms that this member is not part of."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class GuestLink(Struct, kw_only=True):
     """The token of a guest's private link."""
@@ -207,6 +222,7 @@ class GuestLink(Struct, kw_only=True):
 class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
     """Replace a guest's private link and notify them by email."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
     guest: str
 
@@ -214,6 +230,7 @@ class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
 class EraseRoomGuest(RpcRequest[ErasedGuestData], tag="room.guest.erase"):
     """Erase a guest's link and email address, and on all nodes the room itself if the guest opened it."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
     guest: str
 
@@ -233,6 +250,7 @@ class SentRfqResponse(Struct, kw_only=True):
 class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
     """Respond to a member's RFQ, replacing any earlier response to it."""
 
+    permission = Permission.PURCHASING_WRITE
     member: str
     rfq: str
     """Key or title prefix."""
@@ -272,10 +290,13 @@ class RfqResponseList(Struct):
 class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
     """List the RFQ responses that this member has received and sent."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
     """Invite the authors of responses to one RFQ to its goal room, creating the room if necessary."""
 
+    permission = Permission.PURCHASING_WRITE
     responses: Sequence[str]
     """Each identified by its ID or author."""
     title: str = ""
@@ -295,6 +316,7 @@ class WrittenTestimonial(Struct):
 class WriteTestimonial(RpcRequest[WrittenTestimonial], tag="room.testimonial"):
     """Sign a testimonial about a participant for the closed goal."""
 
+    permission = Permission.PURCHASING_WRITE
     room: str
     participant: str
     text: str = ""
@@ -320,6 +342,7 @@ class MemberTestimonials(Struct):
 class ListTestimonials(RpcRequest[MemberTestimonials], tag="testimonial.list"):
     """List this member's testimonials, or the published ones of `member`."""
 
+    permission = Permission.SETTINGS_READ
     member: str = ""
 
 
@@ -332,6 +355,7 @@ class PublishedTestimonial(PublishResult):
 class PublishTestimonial(RpcRequest[PublishedTestimonial], tag="testimonial.publish"):
     """Publish a received testimonial: the one whose key starts with `key`, or the latest one from `room`."""
 
+    permission = Permission.SETTINGS_WRITE
     key: str = ""
     room: str = ""
 
@@ -345,4 +369,5 @@ class HiddenTestimonial(PublishResult):
 class HideTestimonial(RpcRequest[HiddenTestimonial], tag="testimonial.hide"):
     """Unpublish a testimonial by `key` prefix. It remains in its room."""
 
+    permission = Permission.SETTINGS_WRITE
     key: str

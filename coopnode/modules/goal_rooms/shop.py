@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from aiohttp import web
 from markupsafe import Markup
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import forms as goal_room_forms
 from coopnode.modules.goal_rooms import guest_links, guests, service

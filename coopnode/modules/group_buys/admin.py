@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.modules.group_buys.rpc_schemas import (
@@ -45,7 +45,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def list_group_buys(request: web.Request) -> web.StreamResponse:
         """List group buys."""
-        group_buys = (await node.execute(ListGroupBuys())).group_buys
+        group_buys = (await admin.execute(request, ListGroupBuys())).group_buys
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             return {"group_buys": group_buys, "sellers": list(list_sellers(catalog).items())}
@@ -57,7 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render_group_buy(request, {"group_buy": request.query.get("group_buy", "")}, "")
 
     async def render_group_buy(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        view = await node.execute(GetGroupBuy(form.get("group_buy", "")))
+        view = await admin.execute(request, GetGroupBuy(form.get("group_buy", "")))
         values = {"group_buy": view, "form": form, "error_message": error_message}
         return await admin.render_page(
             request, "admin/group_buy.html", lambda *_: values, status=400 if error_message else 200
@@ -89,7 +89,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if "search" in form:
             return await render_new(request, form, "")
         try:
-            created = await node.execute(_parse_form(form))
+            created = await admin.execute(request, _parse_form(form))
         except NodeError as error:
             return await render_new(request, form, translate_message(error))
         return see_other(f"{PATH}/view", group_buy=created.group_buy.key, done="group_buy_created")
@@ -99,17 +99,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         async def handle(request: web.Request, form: Form) -> web.StreamResponse:
             try:
-                view = await node.execute(parse(form.get("group_buy", ""), form))
+                view = await admin.execute(request, parse(form.get("group_buy", ""), form))
             except NodeError as error:
                 return await render_group_buy(request, form, translate_message(error))
             return see_other(f"{PATH}/view", group_buy=view.key, done=flash)
 
         return admin.form_route(f"{PATH}/{action}", handle, Permission.PURCHASING_WRITE)
 
-    yield admin.page_route(PATH, list_group_buys, Permission.PURCHASING_READ)
-    yield admin.page_route(f"{PATH}/view", show_group_buy, Permission.PURCHASING_READ)
+    yield admin.page_route(PATH, list_group_buys, ListGroupBuys)
+    yield admin.page_route(f"{PATH}/view", show_group_buy, GetGroupBuy)
     yield admin.page_route(f"{PATH}/new", show_new, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, create_group_buy, Permission.PURCHASING_WRITE)
+    yield admin.form_route(PATH, create_group_buy, CreateGroupBuy)
     yield action_route("join", _parse_share, "group_buy_joined")
     yield action_route("leave", lambda key, _: LeaveGroupBuy(key), "group_buy_left")
     yield action_route("close", lambda key, _: CloseGroupBuy(key), "group_buy_closed")

@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -105,6 +106,7 @@ class GroupBuyProductDraft(Struct, frozen=True):
 class CreateGroupBuy(RpcRequest[CreatedGroupBuy], tag="group_buy.create"):
     """Start a group buy for some of another member's listings."""
 
+    permission = Permission.PURCHASING_WRITE
     member: str
     """The seller's name or ID prefix."""
     products: tuple[GroupBuyProductDraft, ...]
@@ -120,16 +122,20 @@ class CreateGroupBuy(RpcRequest[CreatedGroupBuy], tag="group_buy.create"):
 class ListGroupBuys(RpcRequest[GroupBuyList], tag="group_buy.list"):
     """List all members' group buys."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class GetGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.show"):
     """Get a group buy. The organizer also sees the participants."""
 
+    permission = Permission.PURCHASING_READ
     group_buy: str
 
 
 class JoinGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.join"):
     """Commit to a share of a group buy at up to its maximum prices, or change this member's share."""
 
+    permission = Permission.PURCHASING_WRITE
     group_buy: str
     pieces: dict[str, int]
     """The new quantities by SKU. Products that are left out keep theirs."""
@@ -138,16 +144,19 @@ class JoinGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.join"):
 class LeaveGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.leave"):
     """Withdraw this member's order from a group buy, if its terms allow that."""
 
+    permission = Permission.PURCHASING_WRITE
     group_buy: str
 
 
 class CloseGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.close"):
     """Close one of this member's group buys early and order the goods."""
 
+    permission = Permission.PURCHASING_WRITE
     group_buy: str
 
 
 class CancelGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.cancel"):
     """Cancel one of this member's group buys before the goods are bought."""
 
+    permission = Permission.PURCHASING_WRITE
     group_buy: str

@@ -7,10 +7,10 @@ from urllib.parse import quote
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -27,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, language = request.query.get("name", ""), request.query.get("language", i18n.get_locale())
         if not name:
             return await render(request, {"language": language}, "")
-        guide = await admin.node.execute(GetGuide(name, language))
+        guide = await admin.execute(request, GetGuide(name, language))
         fields = {"title": guide.title, "text": guide.text, "name": guide.name, "language": guide.language}
         fields |= {"members_only": "1"} if guide.members_only else {}
         return await render(request, fields | base_version_fields(guide.language, guide.updated_at_ms), "")
@@ -37,7 +37,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return {"base_language": language, "base_version_ms": str(updated_at_ms)}
 
     async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:
-        guide_list = await admin.node.execute(ListGuides(i18n.get_locale()))
+        guide_list = await admin.execute(request, ListGuides(i18n.get_locale()))
         values = {
             "guides": guide_list.guides,
             "is_editor": guide_list.is_editor,
@@ -59,12 +59,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             and form.get("base_language") == fields["language"]
         )
         try:
-            saved = await admin.node.execute(
+            saved = await admin.execute(
+                request,
                 SetGuide(
                     **fields,
                     members_only="members_only" in form,
                     base_version_ms=int(base_ms) if has_base_version else 0,
-                )
+                ),
             )
         except NodeError as error:
             if error.code == "edit_conflict":  # saving again overwrites the current version
@@ -83,11 +84,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def remove_guide(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete one language version of a guide."""
         try:
-            await admin.node.execute(RemoveGuide(form.get("name", ""), form.get("language", "")))
+            await admin.execute(request, RemoveGuide(form.get("name", ""), form.get("language", "")))
         except NodeError as error:
             return await render(request, {"language": i18n.get_locale()}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, show_editor, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(PATH, save_guide, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PATH}/remove", remove_guide, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(PATH, save_guide, SetGuide)
+    yield admin.form_route(f"{PATH}/remove", remove_guide, RemoveGuide)

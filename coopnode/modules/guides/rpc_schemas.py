@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 # Brands
@@ -43,6 +44,8 @@ class BrandList(Struct):
 class ListBrands(RpcRequest[BrandList], tag="brand.list"):
     """List the co-op's brands and their licenses."""
 
+    permission = Permission.GOVERNANCE_READ
+
 
 class SavedBrand(PublishResult):
     """The key of a created or updated brand."""
@@ -53,6 +56,7 @@ class SavedBrand(PublishResult):
 class SetBrand(RpcRequest[SavedBrand], tag="brand.set"):
     """Create or update a brand. None keeps a field and an empty string clears it."""
 
+    permission = Permission.GOVERNANCE_VOTE
     name: str
     description: str | None = None
     guide: str | None = None
@@ -63,12 +67,14 @@ class SetBrand(RpcRequest[SavedBrand], tag="brand.set"):
 class RemoveBrand(RpcRequest[PublishResult], tag="brand.remove"):
     """Remove a brand."""
 
+    permission = Permission.GOVERNANCE_VOTE
     brand: str
 
 
 class GrantBrandLicense(RpcRequest[PublishResult], tag="brand.grant"):
     """License a brand to a member for all or some products."""
 
+    permission = Permission.GOVERNANCE_VOTE
     brand: str
     member: str
     category: str = ""
@@ -81,6 +87,7 @@ class GrantBrandLicense(RpcRequest[PublishResult], tag="brand.grant"):
 class RevokeBrandLicense(RpcRequest[PublishResult], tag="brand.revoke"):
     """Revoke a member's brand license."""
 
+    permission = Permission.GOVERNANCE_VOTE
     brand: str
     member: str
 
@@ -121,12 +128,14 @@ class GuideList(Struct):
 class ListGuides(RpcRequest[GuideList], tag="guide.list"):
     """List the guides, preferably in `language`."""
 
+    permission = Permission.GOVERNANCE_READ
     language: str = "en"
 
 
 class GetGuide(RpcRequest[GuideView], tag="guide.show"):
     """Return a guide, preferably in `language`."""
 
+    permission = Permission.GOVERNANCE_READ
     name: str
     language: str = "en"
     version: int = 0
@@ -143,6 +152,7 @@ class SavedGuide(PublishResult):
 class SetGuide(RpcRequest[SavedGuide], tag="guide.set"):
     """Create a guide or add a version to it."""
 
+    permission = Permission.GOVERNANCE_VOTE
     title: str
     text: str
     name: str = ""
@@ -157,5 +167,6 @@ class SetGuide(RpcRequest[SavedGuide], tag="guide.set"):
 class RemoveGuide(RpcRequest[PublishResult], tag="guide.remove"):
     """Remove a guide in one language, or in all if `language` is empty."""
 
+    permission = Permission.GOVERNANCE_VOTE
     name: str
     language: str = ""

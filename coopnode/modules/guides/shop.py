@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance import guide_markup
 from coopnode.modules.guides import operations as guide_pages

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.hosting.management import TenantManager, summarize_tenant
 from coopnode.modules.hosting.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant

@@ -6,6 +6,8 @@ from typing import Annotated, ClassVar
 
 from msgspec import Meta, Struct
 
+from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.node.rpc_schemas import Acknowledgment, LoginLink
 
@@ -43,6 +45,8 @@ class AddedTenant(Struct):
 class AddTenant(RpcRequest[AddedTenant], tag="host.add"):
     """Create a node on this machine for a seller, and join it to the co-op."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Created a hosted shop")
     is_long_running: ClassVar[bool] = True
     name: str
     """The name in the seller's URL."""
@@ -56,6 +60,8 @@ class AddTenant(RpcRequest[AddedTenant], tag="host.add"):
 class CreateTenantLogin(RpcRequest[LoginLink], tag="host.login"):
     """Create a login link for a tenant's admin pages; see `CreateLoginLink`."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Managed a hosted shop or created a login link for it")
     is_long_running: ClassVar[bool] = True
     name: str
     username: str = ""
@@ -65,6 +71,8 @@ class CreateTenantLogin(RpcRequest[LoginLink], tag="host.login"):
 class StartTenant(RpcRequest[Acknowledgment], tag="host.start"):
     """Start a tenant's node, optionally with new limits."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Managed a hosted shop or created a login link for it")
     name: str
     passphrase: str | None = None
     max_listings: TenantLimit | None = None
@@ -76,4 +84,6 @@ class StartTenant(RpcRequest[Acknowledgment], tag="host.start"):
 class StopTenant(RpcRequest[Acknowledgment], tag="host.stop"):
     """Stop a tenant's node."""
 
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Managed a hosted shop or created a login link for it")
     name: str

@@ -7,7 +7,6 @@ from functools import partial
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError
 from coopnode.sales.orders.rpc_schemas import ListRouteDeliveries
@@ -33,7 +32,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, None, FormErrors())
 
     async def render(request: web.Request, form: Form | None, errors: FormErrors) -> web.StreamResponse:
-        routes = (await admin.node.execute(ListPickupRoutes())).pickup_routes
+        routes = (await admin.execute(request, ListPickupRoutes())).pickup_routes
         if form is None:
             edited = next((route for route in routes if route.name == request.query.get("name")), None)
             form = {"currency": admin.node.context.config.currency} if edited is None else _to_form_values(edited)
@@ -48,23 +47,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         with errors.catch():
             command = _parse_form(form, errors)
             if not errors:
-                await admin.node.execute(command)
+                await admin.execute(request, command)
         return await render(request, form, errors) if errors else see_other(PATH, done="saved")
 
-    async def remove_pickup_route(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_pickup_route(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a pickup route."""
-        await admin.node.execute(RemovePickupRoute(form.get("name", "")))
+        await admin.execute(request, RemovePickupRoute(form.get("name", "")))
         return see_other(PATH, done="gone")
 
     async def show_deliveries(request: web.Request) -> web.StreamResponse:
         """List the open consolidated deliveries with their stops."""
-        orders = (await admin.node.execute(ListRouteDeliveries())).orders
+        orders = (await admin.execute(request, ListRouteDeliveries())).orders
         return await admin.render_page(request, "admin/route_deliveries.html", lambda *_: {"deliveries": orders})
 
-    yield admin.page_route(f"{PATH}/deliveries", show_deliveries, Permission.ORDERS_READ)
-    yield admin.page_route(PATH, show_pickup_routes, Permission.SETTINGS_READ)
-    yield admin.form_route(PATH, save_pickup_route, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_pickup_route, Permission.SETTINGS_WRITE)
+    yield admin.page_route(f"{PATH}/deliveries", show_deliveries, ListRouteDeliveries)
+    yield admin.page_route(PATH, show_pickup_routes, ListPickupRoutes)
+    yield admin.form_route(PATH, save_pickup_route, SetPickupRoute)
+    yield admin.form_route(f"{PATH}/remove", remove_pickup_route, RemovePickupRoute)
 
 
 def _to_form_values(route: PickupRouteTermsView) -> Form:

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec import structs
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms.rpc_schemas import AcceptRfqResponses, CreateRoom, ListRfqResponses, RespondToRfq
 from coopnode.modules.rfqs import forms as rfq_forms
@@ -49,50 +49,53 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/rfq_responses.html", build)
 
-    async def publish_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def publish_rfq(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a request for quotation to all members."""
         days = form.get("days", "").strip() or "30"
         if not (days.isascii() and days.isdigit() and len(days) < 5):
             raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
         fields = {name: form.get(name, "") for name in ("item", "description", "purpose", "location", "budget", "kind")}
-        await admin.node.execute(AddRfq(days=int(days), **fields))
+        await admin.execute(request, AddRfq(days=int(days), **fields))
         return see_other("/rfqs", done="rfq_published")
 
-    async def withdraw_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def withdraw_rfq(request: web.Request, form: Form) -> web.StreamResponse:
         """Withdraw a request for quotation."""
-        await admin.node.execute(RemoveRfq(form.get("rfq", "")))
+        await admin.execute(request, RemoveRfq(form.get("rfq", "")))
         return see_other("/rfqs", done="gone")
 
-    async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def respond_to_rfq(request: web.Request, form: Form) -> web.StreamResponse:
         """Respond to another member's request for quotation."""
-        await admin.node.execute(
+        await admin.execute(
+            request,
             RespondToRfq(
                 member=form.get("member", ""),
                 rfq=form.get("rfq", ""),
                 text=form.get("text", ""),
                 kind=form.get("kind", ""),
                 skus=form.get("skus", "").splitlines(),
-            )
+            ),
         )
         return see_other("/rfqs", done="response_sent")
 
-    async def accept_responses(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def accept_responses(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with the sellers whose responses to a request for quotation were selected."""
-        room = await admin.node.execute(AcceptRfqResponses(form.get("responses", "").split(), form.get("title", "")))
+        room = await admin.execute(
+            request, AcceptRfqResponses(form.get("responses", "").split(), form.get("title", ""))
+        )
         return see_other(f"{ROOMS_PATH}/{room.room}")
 
-    async def request_help(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def request_help(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with a member who has offered help."""
         goal = {"goal": form["goal"]} if form.get("goal", "").strip() else None
-        room = await admin.node.execute(CreateRoom(form.get("title", ""), [form.get("member", "")], goal))
+        room = await admin.execute(request, CreateRoom(form.get("title", ""), [form.get("member", "")], goal))
         return see_other(f"{ROOMS_PATH}/{room.room}")
 
-    yield admin.page_route(PATH, show_responses, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, publish_rfq, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/remove", withdraw_rfq, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/respond", respond_to_rfq, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/accept", accept_responses, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/help", request_help, Permission.PURCHASING_WRITE)
+    yield admin.page_route(PATH, show_responses, ListRfqResponses)
+    yield admin.form_route(PATH, publish_rfq, AddRfq)
+    yield admin.form_route(f"{PATH}/remove", withdraw_rfq, RemoveRfq)
+    yield admin.form_route(f"{PATH}/respond", respond_to_rfq, RespondToRfq)
+    yield admin.form_route(f"{PATH}/accept", accept_responses, AcceptRfqResponses)
+    yield admin.form_route(f"{PATH}/help", request_help, CreateRoom)
     yield from _create_buyer_routes(admin)
     yield from _create_seller_routes(admin)
 
@@ -115,20 +118,20 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def send_rfq(request: web.Request, form: Form) -> web.StreamResponse:
         """Ask the chosen sellers for prices."""
         try:
-            rfq = await admin.node.execute(rfq_forms.parse_request(form))
+            rfq = await admin.execute(request, rfq_forms.parse_request(form))
         except NodeError as error:
             return await show_quotes(request, form, FormErrors({"": error.message}))
         return see_other(f"{QUOTES_PATH}/{rfq.id}")
 
-    async def close_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+    async def close_rfq(request: web.Request, form: Form) -> web.StreamResponse:
         """Close a request to chosen sellers."""
-        await admin.node.execute(CloseRfq(form.get("rfq", "")))
+        await admin.execute(request, CloseRfq(form.get("rfq", "")))
         return see_other(QUOTES_PATH)
 
     yield admin.page_route(QUOTES_PATH, show_quotes, Permission.PURCHASING_READ)
     yield admin.page_route(f"{QUOTES_PATH}/{{id}}", show_quotes, Permission.PURCHASING_READ)
     yield admin.form_route(f"{PATH}/send", send_rfq, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/close", close_rfq, Permission.PURCHASING_WRITE)
+    yield admin.form_route(f"{PATH}/close", close_rfq, CloseRfq)
 
 
 def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -155,7 +158,7 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def send_quote(request: web.Request, form: Form) -> web.StreamResponse:
         """Answer a request with prices."""
         try:
-            rfq = await admin.node.execute(rfq_forms.parse_answer(request.match_info["order"], form))
+            rfq = await admin.execute(request, rfq_forms.parse_answer(request.match_info["order"], form))
         except NodeError as error:
             return await show_answer(request, form, FormErrors({"": error.message}))
         return see_other(f"/admin/orders/{rfq.id}", side="seller")

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.schemas import PostalAddress
@@ -95,6 +96,7 @@ class QuotedItemInput(Struct):
 class SendRfq(RpcRequest[RfqView], tag="rfq.send"):
     """Ask chosen sellers for prices. None of them learns who else was asked."""
 
+    permission = Permission.PURCHASING_WRITE
     members: Sequence[str]
     title: str
     items: Sequence[str]
@@ -109,10 +111,13 @@ class SendRfq(RpcRequest[RfqView], tag="rfq.send"):
 class ListRfqQuotes(RpcRequest[RfqQuoteList], tag="rfq.quotes"):
     """Return the RFQs that this member has sent or received, with their quotes."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class QuoteRfq(RpcRequest[RfqView], tag="rfq.quote"):
     """Answer an RFQ with prices. The answer replaces any earlier one."""
 
+    permission = Permission.CUSTOMER_PRICES_WRITE
     order: str
     lines: Sequence[QuotedItemInput]
     days: int = 14
@@ -127,4 +132,5 @@ class QuoteRfq(RpcRequest[RfqView], tag="rfq.quote"):
 class CloseRfq(RpcRequest[RfqView], tag="rfq.close"):
     """Tell the sellers whose quotes were not ordered that an RFQ has ended."""
 
+    permission = Permission.PURCHASING_WRITE
     rfq: str

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.modules.shopping.rpc_schemas import ListShoppingLists, RemoveShoppingList, SaveShoppingList
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -19,19 +18,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_lists(request: web.Request) -> web.StreamResponse:
         """Show the saved shopping lists."""
-        result = await admin.node.execute(ListShoppingLists())
+        result = await admin.execute(request, ListShoppingLists())
         return await admin.render_page(request, "admin/shopping_lists.html", lambda *_: {"lists": result.lists})
 
-    async def save_list(_: web.Request, form: Form) -> web.StreamResponse:
+    async def save_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Save a shopping list under a name."""
-        await admin.node.execute(SaveShoppingList(name=form.get("name", ""), encoded=form.get("list", "")))
+        await admin.execute(request, SaveShoppingList(name=form.get("name", ""), encoded=form.get("list", "")))
         return see_other(PATH, done="list_saved")
 
-    async def remove_list(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a saved shopping list."""
-        await admin.node.execute(RemoveShoppingList(form.get("name", "")))
+        await admin.execute(request, RemoveShoppingList(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_lists, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, save_list, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_list, Permission.PURCHASING_WRITE)
+    yield admin.page_route(PATH, show_lists, ListShoppingLists)
+    yield admin.form_route(PATH, save_list, SaveShoppingList)
+    yield admin.form_route(f"{PATH}/remove", remove_list, RemoveShoppingList)

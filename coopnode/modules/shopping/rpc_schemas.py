@@ -8,6 +8,7 @@ from msgspec import Meta, Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import RfqSchema
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.shopping.schemas import (
     ListMatchResponse,
@@ -77,6 +78,7 @@ class OpenRfqList(Struct):
 class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
     """Save a named shopping list, given as plain text or in the link encoding that includes product preferences."""
 
+    permission = Permission.PURCHASING_WRITE
     name: str
     text: str = ""
     encoded: str = ""
@@ -85,22 +87,27 @@ class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
 class RemoveShoppingList(RpcRequest[RemovedShoppingList], tag="shopping_list.remove"):
     """Delete a saved shopping list."""
 
+    permission = Permission.PURCHASING_WRITE
     name: str
 
 
 class ListShoppingLists(RpcRequest[SavedListCollection], tag="shopping_list.list"):
     """Return all saved shopping lists."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class GetShoppingList(RpcRequest[SavedListView], tag="shopping_list.show"):
     """Return one saved shopping list."""
 
+    permission = Permission.PURCHASING_READ
     name: str
 
 
 class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list.set_preference"):
     """Save which products to use or avoid for an item on any shopping list. Giving none clears the preference."""
 
+    permission = Permission.PURCHASING_WRITE
     line: str
     only: tuple[int, ...] = ()
     exclude: tuple[int, ...] = ()
@@ -109,6 +116,7 @@ class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list
 class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"):
     """Match a shopping list against the other members' products. Needs a running node."""
 
+    permission = Permission.PURCHASING_READ
     text: str
     near: str = ""
     """Coordinates, or a town with members."""
@@ -117,6 +125,7 @@ class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"
 class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
     """Plan a trip as `TripPlanRequest` does, but `near` and `end` may also be towns. Needs a running node."""
 
+    permission = Permission.PURCHASING_READ
     is_long_running = True
 
     text: str
@@ -137,6 +146,7 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
 class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
     """Publish a request for quotation (RFQ), or a post that asks for help or offers help."""
 
+    permission = Permission.PURCHASING_WRITE
     item: str
     """Written as a shopping list line, such as "200 kg rye"."""
     description: str = ""
@@ -152,9 +162,12 @@ class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
 class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
     """Withdraw a request for quotation (RFQ)."""
 
+    permission = Permission.PURCHASING_WRITE
     rfq: str
     """Its key or title."""
 
 
 class ListRfqs(RpcRequest[OpenRfqList], tag="rfq.list"):
     """Return all members' open requests for quotation (RFQs)."""
+
+    permission = Permission.PURCHASING_READ

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.modules.standing_orders import forms, operations
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, ListStandingOrders
@@ -34,7 +33,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "submitted": form,
             "errors": {"": error.message} if error else {},
             "preview": preview,
-            "standing_orders": (await node.execute(ListStandingOrders())).standing_orders,
+            "standing_orders": (await admin.execute(request, ListStandingOrders())).standing_orders,
         }
         status = 200 if error is None else error.status
         return await admin.render_page(request, "admin/standing_orders.html", lambda *_: values, status=status)
@@ -43,14 +42,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create, edit or change a standing order."""
         try:
             if "order" in form:
-                await node.execute(forms.parse_creation(form))
+                await admin.execute(request, forms.parse_creation(form))
             elif "action" in form:
-                await node.execute(forms.parse_change(form))
+                await admin.execute(request, forms.parse_change(form))
             else:
-                await node.execute(forms.parse_edit(form, await load_cart(node, request)))
+                await admin.execute(request, forms.parse_edit(form, await load_cart(node, request)))
         except NodeError as error:
             return await render(request, form.get("order", ""), form, error)
         return see_other(PATH, done="standing_order_saved")
 
-    yield admin.page_route(PATH, show_standing_orders, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, save_standing_order, Permission.PURCHASING_WRITE)
+    yield admin.page_route(PATH, show_standing_orders, ListStandingOrders)
+    yield admin.form_route(PATH, save_standing_order, CreateStandingOrder)

@@ -6,6 +6,7 @@ from msgspec import Struct, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.schemas import PostalAddress
@@ -79,10 +80,13 @@ class StandingOrderList(Struct):
 class ListStandingOrders(RpcRequest[StandingOrderList], tag="standing_order.list"):
     """List this member's standing orders."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class CreateStandingOrder(RpcRequest[StandingOrderView], tag="standing_order.create"):
     """Repeat a purchase, together with the others of its checkout. A second call returns the same standing order."""
 
+    permission = Permission.PURCHASING_WRITE
     order: str
     """An order number or ID prefix."""
     interval_weeks: int = 1
@@ -95,6 +99,7 @@ class CreateStandingOrder(RpcRequest[StandingOrderView], tag="standing_order.cre
 class ChangeStandingOrder(RpcRequest[StandingOrderList], tag="standing_order.change"):
     """Pause, resume or end a standing order, skip its next date, or agree to its current prices."""
 
+    permission = Permission.PURCHASING_WRITE
     id: str
     action: str
     """One of pause, resume, skip, end and accept_prices."""
@@ -105,6 +110,7 @@ class ChangeStandingOrder(RpcRequest[StandingOrderList], tag="standing_order.cha
 class EditStandingOrder(RpcRequest[StandingOrderView], tag="standing_order.edit"):
     """Change a standing order from its next date on. A higher total needs consent afterward."""
 
+    permission = Permission.PURCHASING_WRITE
     id: str
     interval_weeks: int | None = None
     next_date: str = ""

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_date_ms, parse_member_id
 from coopnode.governance import parsing as governance_parsing
@@ -61,8 +61,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_overview(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        storefronts = (await node.execute(ListStorefronts())).storefronts
-        licenses, commissions = await node.execute(ListLicenses()), await node.execute(ListCommissions())
+        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
+        licenses, commissions = (
+            await admin.execute(request, ListLicenses()),
+            await admin.execute(request, ListCommissions()),
+        )
         values = {
             "storefronts": storefronts,
             **asdict(licenses),
@@ -82,7 +85,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             logo=b"" if "remove_logo" in form else None,
         )
         try:
-            saved = await node.execute(update)
+            saved = await admin.execute(request, update)
         except NodeError as error:
             return await render_overview(request, {}, translate_message(error), 400)
         return see_other(f"{PATH}/{saved.key}" if update.storefront else f"/shop/{saved.key}")
@@ -94,14 +97,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_sharing(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
         key, content = request.match_info["key"], request.query.get("content", "")
         kind, _unused, name = content.partition(":")
-        view = await node.execute(GetStorefront(key))
-        snippet = await node.execute(
+        view = await admin.execute(request, GetStorefront(key))
+        snippet = await admin.execute(
+            request,
             GetEmbedSnippet(
                 key,
                 f"{request.scheme}://{request.host}",
                 section=name if kind == "section" else "",
                 product=tuple(name.split(":", 1)) if kind == "product" else (),
-            )
+            ),
         )
         stored = {"domain": view.storefront.domain, "origins": "\n".join(snippet.origins), "content": content}
         values = {
@@ -119,46 +123,47 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Save a storefront's `domain`, or the `origins` of the sites that may embed it."""
         key, origins = request.match_info["key"], form.get("origins")
         try:
-            await node.execute(
+            await admin.execute(
+                request,
                 SetStorefront(
                     storefront=key,
                     domain=form.get("domain"),
                     embed_origins=None if origins is None else tuple(origins.replace(",", " ").split()),
-                )
+                ),
             )
         except InvalidInputError as error:
             return await render_sharing(request, form, translate_message(error))
         return see_other(f"{PATH}/{key}/sharing", done="saved")
 
-    async def remove_storefront(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_storefront(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a storefront."""
-        await node.execute(RemoveStorefront(form.get("storefront", "")))
+        await admin.execute(request, RemoveStorefront(form.get("storefront", "")))
         return see_other(PATH, done="gone")
 
     async def grant_license(request: web.Request, form: Form) -> web.StreamResponse:
         """Allow other members to offer this member's products in their storefronts."""
         try:
-            await node.execute(_parse_license_form(form))
+            await admin.execute(request, _parse_license_form(form))
         except NodeError as error:
             return await render_overview(request, form, translate_message(error), 400)
         return see_other(PATH, done="license_granted")
 
-    async def revoke_license(_: web.Request, form: Form) -> web.StreamResponse:
+    async def revoke_license(request: web.Request, form: Form) -> web.StreamResponse:
         """Revoke another member's permission to offer this member's products in their storefront."""
-        await node.execute(RevokeLicense(form.get("name", "")))
+        await admin.execute(request, RevokeLicense(form.get("name", "")))
         return see_other(PATH, done="gone")
 
     async def reject_license_request(request: web.Request, form: Form) -> web.StreamResponse:
         """Reject another member's request to offer this member's products in their storefront."""
         try:
-            await node.execute(RejectLicenseRequest(form.get("member", ""), form.get("reason", "")))
+            await admin.execute(request, RejectLicenseRequest(form.get("member", ""), form.get("reason", "")))
         except NodeError as error:
             return await render_overview(request, {}, translate_message(error), 400)
         return see_other(PATH, done="response_sent")
 
-    async def mark_commission_paid(_: web.Request, form: Form) -> web.StreamResponse:
+    async def mark_commission_paid(request: web.Request, form: Form) -> web.StreamResponse:
         """Mark as paid all commission due from the form's `member`, or due to them if the field `owed` is present."""
-        await node.execute(MarkCommissionsPaid(form.get("member", ""), owed="owed" in form))
+        await admin.execute(request, MarkCommissionsPaid(form.get("member", ""), owed="owed" in form))
         return see_other(PATH, done="commission_paid")
 
     # Sections
@@ -170,7 +175,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_storefront(
         request: web.Request, key: str, error_message: str, status: int = 200, form: Form | None = None
     ) -> web.StreamResponse:
-        months = (await node.execute(GetStorefront(key))).months
+        months = (await admin.execute(request, GetStorefront(key))).months
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             storefront = views.get_storefront(tx, node.context, node.context.member_id, key)
@@ -191,12 +196,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         key, section = request.match_info["key"], form.get("section", "")
         try:
             if "remove" in form:
-                await node.execute(RemoveSection(key, section))
+                await admin.execute(request, RemoveSection(key, section))
             elif "remove_item" in form:
                 member, _unused, sku = form["remove_item"].partition(":")
-                await node.execute(RemoveSectionItem(key, section, member, sku))
+                await admin.execute(request, RemoveSectionItem(key, section, member, sku))
             else:
-                await node.execute(_parse_section_form(key, form))
+                await admin.execute(request, _parse_section_form(key, form))
         except NodeError as error:
             return await render_storefront(request, key, translate_message(error), 400, form)
         return see_other(f"{PATH}/{key}", done="gone" if {"remove", "remove_item"} & form.keys() else "saved")
@@ -211,9 +216,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         request: web.Request, member: str, sku: str, error_message: str, status: int = 200
     ) -> web.StreamResponse:
         seller_id = parse_member_id(member)
-        storefronts = (await node.execute(ListStorefronts())).storefronts
-        targets = [await node.execute(GetStorefront(storefront.key)) for storefront in storefronts]
-        license_requests = (await node.execute(ListLicenses())).outgoing_requests
+        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
+        targets = [await admin.execute(request, GetStorefront(storefront.key)) for storefront in storefronts]
+        license_requests = (await admin.execute(request, ListLicenses())).outgoing_requests
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             listing = catalog.get_listing(seller_id, sku)
@@ -242,8 +247,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) < 10):
                 raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
             if not section:
-                section = (await node.execute(SetSection(storefront, form.get("new_section", "")))).key
-            await node.execute(AddSectionItem(storefront, section, member, sku, int(quantity), note))
+                section = (await admin.execute(request, SetSection(storefront, form.get("new_section", "")))).key
+            await admin.execute(request, AddSectionItem(storefront, section, member, sku, int(quantity), note))
         except NodeError as error:
             return await render_add_item(request, member, sku, translate_message(error), 400)
         return see_other(f"{PATH}/{storefront}", done="storefront_item_added")
@@ -252,24 +257,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Ask a seller for permission to offer their products in this member's storefronts."""
         member, sku = form.get("member", ""), form.get("sku", "")
         try:
-            await node.execute(RequestLicense(member, text=_get_multiline(form, "text")))
+            await admin.execute(request, RequestLicense(member, text=_get_multiline(form, "text")))
         except NodeError as error:
             return await render_add_item(request, member, sku, translate_message(error), 400)
         return see_other(ADD_ITEM_PATH, member=member, sku=sku, done="license_requested")
 
-    yield admin.page_route(PATH, show_overview, Permission.MARKETING_READ)
-    yield admin.form_route("/admin/storefront", save_storefront, Permission.PRODUCTS_WRITE)
-    yield admin.form_route("/admin/storefront/remove", remove_storefront, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(f"{PATH}/license", grant_license, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(f"{PATH}/license/revoke", revoke_license, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(f"{PATH}/license/reject", reject_license_request, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(f"{PATH}/license/request", request_license, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(f"{PATH}/mark-paid", mark_commission_paid, Permission.PAYMENTS_WRITE)
+    yield admin.page_route(PATH, show_overview, ListStorefronts)
+    yield admin.form_route("/admin/storefront", save_storefront, SetStorefront)
+    yield admin.form_route("/admin/storefront/remove", remove_storefront, RemoveStorefront)
+    yield admin.form_route(f"{PATH}/license", grant_license, GrantLicense)
+    yield admin.form_route(f"{PATH}/license/revoke", revoke_license, RevokeLicense)
+    yield admin.form_route(f"{PATH}/license/reject", reject_license_request, RejectLicenseRequest)
+    yield admin.form_route(f"{PATH}/license/request", request_license, RequestLicense)
+    yield admin.form_route(f"{PATH}/mark-paid", mark_commission_paid, MarkCommissionsPaid)
     yield admin.page_route(ADD_ITEM_PATH, show_add_item, Permission.PRODUCTS_WRITE)
     yield admin.form_route(ADD_ITEM_PATH, add_item, Permission.PRODUCTS_WRITE)
-    yield admin.page_route(f"{PATH}/{{key}}", show_storefront, Permission.MARKETING_READ)
-    yield admin.page_route(f"{PATH}/{{key}}/sharing", show_sharing, Permission.MARKETING_READ)
-    yield admin.form_route(f"{PATH}/{{key}}/sharing", save_sharing, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(f"{PATH}/{{key}}", show_storefront, GetStorefront)
+    yield admin.page_route(f"{PATH}/{{key}}/sharing", show_sharing, GetStorefront)
+    yield admin.form_route(f"{PATH}/{{key}}/sharing", save_sharing, SetStorefront)
     yield admin.form_route(f"{PATH}/{{key}}", edit_section, Permission.PRODUCTS_WRITE)
 
 

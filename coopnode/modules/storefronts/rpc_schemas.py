@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import ListingSchema, PriceSchema
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
 from coopnode.node.https.models import DomainStatus
@@ -102,16 +103,20 @@ class SavedKey(PublishResult):
 class ListStorefronts(RpcRequest[StorefrontListResponse], tag="storefront.list"):
     """List this member's storefronts."""
 
+    permission = Permission.MARKETING_READ
+
 
 class GetStorefront(RpcRequest[StorefrontView], tag="storefront.show"):
     """Get one of this member's storefronts, including hidden items."""
 
+    permission = Permission.MARKETING_READ
     storefront: str
 
 
 class SetStorefront(RpcRequest[SavedKey], tag="storefront.set"):
     """Create or update a storefront. None leaves a field unchanged, and an empty value clears it."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str = ""
     """May be empty if `storefront` exists."""
     storefront: str = ""
@@ -129,6 +134,7 @@ class SetStorefront(RpcRequest[SavedKey], tag="storefront.set"):
 class GetEmbedSnippet(RpcRequest[EmbedSnippet], tag="storefront.embed"):
     """Get the HTML that embeds a storefront, one of its sections or one of its products in another site."""
 
+    permission = Permission.MARKETING_READ
     storefront: str
     site_url: str = ""
     """The node's address if it has no `public_url`."""
@@ -140,6 +146,7 @@ class GetEmbedSnippet(RpcRequest[EmbedSnippet], tag="storefront.embed"):
 class RemoveStorefront(RpcRequest[PublishResult], tag="storefront.remove"):
     """Remove a storefront and its sections."""
 
+    permission = Permission.PRODUCTS_WRITE
     storefront: str
 
 
@@ -149,6 +156,7 @@ class RemoveStorefront(RpcRequest[PublishResult], tag="storefront.remove"):
 class SetSection(RpcRequest[SavedKey], tag="storefront.section.set"):
     """Create or update a storefront section. None leaves a field unchanged, and an empty value clears it."""
 
+    permission = Permission.PRODUCTS_WRITE
     storefront: str
     name: str
     section: str = ""
@@ -166,6 +174,7 @@ class SetSection(RpcRequest[SavedKey], tag="storefront.section.set"):
 class RemoveSection(RpcRequest[PublishResult], tag="storefront.section.remove"):
     """Remove a section from a storefront."""
 
+    permission = Permission.PRODUCTS_WRITE
     storefront: str
     section: str
 
@@ -173,6 +182,7 @@ class RemoveSection(RpcRequest[PublishResult], tag="storefront.section.remove"):
 class AddSectionItem(RpcRequest[SavedKey], tag="storefront.item.add"):
     """Add a listing to a storefront section, or update its quantity and note."""
 
+    permission = Permission.PRODUCTS_WRITE
     storefront: str
     section: str
     member: str
@@ -184,6 +194,7 @@ class AddSectionItem(RpcRequest[SavedKey], tag="storefront.item.add"):
 class RemoveSectionItem(RpcRequest[SavedKey], tag="storefront.item.remove"):
     """Remove a listing from a storefront section."""
 
+    permission = Permission.PRODUCTS_WRITE
     storefront: str
     section: str
     member: str
@@ -239,10 +250,13 @@ class GrantedLicense(PublishResult):
 class ListLicenses(RpcRequest[LicenseList], tag="storefront.license.list"):
     """List the storefront licenses that this member has granted, and license requests."""
 
+    permission = Permission.MARKETING_READ
+
 
 class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
     """Let other members show this member's listings in their storefronts. Empty filters match all listings."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str = ""
     """Reusing a name replaces that license. Defaults to the names of `members`."""
     members: tuple[str, ...] = ()
@@ -258,12 +272,14 @@ class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
 class RevokeLicense(RpcRequest[PublishResult], tag="storefront.license.revoke"):
     """Revoke a storefront license. Commissions on existing quotes remain due."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
 
 
 class RequestLicense(RpcRequest[NamedMember], tag="storefront.license.request"):
     """Ask a seller for permission to show their listings in a storefront."""
 
+    permission = Permission.PRODUCTS_WRITE
     member: str
     storefront: str = ""
     """Defaults to the first one."""
@@ -273,6 +289,7 @@ class RequestLicense(RpcRequest[NamedMember], tag="storefront.license.request"):
 class RejectLicenseRequest(RpcRequest[NamedMember], tag="storefront.license.reject"):
     """Reject a member's license request."""
 
+    permission = Permission.PRODUCTS_WRITE
     member: str
     reason: str
 
@@ -311,10 +328,13 @@ class CommissionPayment(NamedMember):
 class ListCommissions(RpcRequest[CommissionList], tag="storefront.earnings"):
     """List commissions earned and owed."""
 
+    permission = Permission.MARKETING_READ
+
 
 class MarkCommissionsPaid(RpcRequest[CommissionPayment], tag="storefront.mark_paid"):
     """Mark all commissions due from a member as paid."""
 
+    permission = Permission.PAYMENTS_WRITE
     member: str
     owed: bool = False
     """Mark those due to the member instead."""

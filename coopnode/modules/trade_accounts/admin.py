@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import format_amount
@@ -46,7 +45,7 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def list_customers(request: web.Request) -> web.StreamResponse:
         """List applications and customers. Query parameters: `status`, `q`, `page`."""
         form = {name: request.query.get(name, "") for name in ("status", "q")}
-        accounts = (await node.execute(ListCustomers(form["status"], form["q"]))).accounts
+        accounts = (await admin.execute(request, ListCustomers(form["status"], form["q"]))).accounts
         page = max(1, _parse_number(request.query.get("page", "")) or 1)
         values = {"form": form, "page": page, "page_size": PAGE_SIZE, "total": len(accounts)}
         values["accounts"] = accounts[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
@@ -57,7 +56,7 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        customer = await node.execute(GetCustomer(request.match_info["customer"]))
+        customer = await admin.execute(request, GetCustomer(request.match_info["customer"]))
         stored = {} if "payment_days" in form else _to_form_values(customer, node.context.config.currency)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
@@ -72,15 +71,15 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Approve, change, suspend or decline a trade account."""
         errors = FormErrors()
         with errors.catch():
-            await node.execute(_parse_terms(request.match_info["customer"], form))
+            await admin.execute(request, _parse_terms(request.match_info["customer"], form))
         return await respond(request, form, errors, "terms_saved")
 
     async def decide_move(request: web.Request, form: Form) -> web.StreamResponse:
         """Confirm the customer's move to `site`, or with `refuse` refuse it."""
         errors = FormErrors()
         with errors.catch():
-            await node.execute(
-                DecideCustomerMove(request.match_info["customer"], form.get("site", ""), "refuse" not in form)
+            await admin.execute(
+                request, DecideCustomerMove(request.match_info["customer"], form.get("site", ""), "refuse" not in form)
             )
         return await respond(request, {}, errors, "saved")
 
@@ -95,14 +94,14 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 reference=form.get("reference", ""),
                 expected_count=_parse_number(form.get("count", "")),
             )
-            await node.execute(entry)
+            await admin.execute(request, entry)
         return await respond(request, form, errors, "credit_recorded")
 
     async def issue_invoice(request: web.Request, _: Form) -> web.StreamResponse:
         """Issue a customer's monthly invoice now."""
         errors = FormErrors()
         with errors.catch():
-            for problem in (await node.execute(IssueMonthlyInvoice(request.match_info["customer"]))).problems:
+            for problem in (await admin.execute(request, IssueMonthlyInvoice(request.match_info["customer"]))).problems:
                 errors.setdefault("", problem)
         return await respond(request, {}, errors, "monthly_invoice_issued")
 
@@ -112,12 +111,12 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"{PATH}/{request.match_info['customer']}", done=done)
 
     customer_path = PATH + "/{customer:[0-9a-f]+}"
-    yield admin.page_route(PATH, list_customers, Permission.INVOICES_READ)
-    yield admin.page_route(customer_path, show_customer, Permission.INVOICES_READ)
-    yield admin.form_route(customer_path, save_terms, Permission.PAYMENTS_WRITE)
-    yield admin.form_route(f"{customer_path}/move", decide_move, Permission.PAYMENTS_WRITE)
-    yield admin.form_route(f"{customer_path}/credit", add_credit, Permission.PAYMENTS_WRITE)
-    yield admin.form_route(f"{customer_path}/invoice", issue_invoice, Permission.INVOICES_WRITE)
+    yield admin.page_route(PATH, list_customers, ListCustomers)
+    yield admin.page_route(customer_path, show_customer, GetCustomer)
+    yield admin.form_route(customer_path, save_terms, SetCustomerTerms)
+    yield admin.form_route(f"{customer_path}/move", decide_move, DecideCustomerMove)
+    yield admin.form_route(f"{customer_path}/credit", add_credit, AddPrepaidCredit)
+    yield admin.form_route(f"{customer_path}/invoice", issue_invoice, IssueMonthlyInvoice)
 
 
 def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -128,7 +127,7 @@ def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        accounts = (await node.execute(ListSuppliers())).accounts
+        accounts = (await admin.execute(request, ListSuppliers())).accounts
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             sellers = views.list_other_sellers(node.context, catalog, accounts)
@@ -141,11 +140,11 @@ def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Apply to the selected sellers."""
         errors = FormErrors()
         with errors.catch():
-            await node.execute(ApplyToSuppliers(tuple(form.get("sellers", "").split()), form.get("text", "")))
+            await admin.execute(request, ApplyToSuppliers(tuple(form.get("sellers", "").split()), form.get("text", "")))
         return await render(request, form, errors) if errors else see_other(SUPPLIERS_PATH, done="application_sent")
 
-    yield admin.page_route(SUPPLIERS_PATH, list_suppliers, Permission.PURCHASING_READ)
-    yield admin.form_route(SUPPLIERS_PATH, apply, Permission.PURCHASING_WRITE)
+    yield admin.page_route(SUPPLIERS_PATH, list_suppliers, ListSuppliers)
+    yield admin.form_route(SUPPLIERS_PATH, apply, ApplyToSuppliers)
 
 
 def _parse_terms(customer: str, form: Form) -> SetCustomerTerms:

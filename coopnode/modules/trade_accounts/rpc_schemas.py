@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.schemas import PostalAddress
 
@@ -106,6 +107,7 @@ class InvoiceRunResult(Struct):
 class ListCustomers(RpcRequest[TradeAccountList], tag="customer.list"):
     """List this member's business customers."""
 
+    permission = Permission.INVOICES_READ
     status: str = ""
     """A status, `overdue`, or empty for all."""
     query: str = ""
@@ -114,6 +116,7 @@ class ListCustomers(RpcRequest[TradeAccountList], tag="customer.list"):
 class GetCustomer(RpcRequest[CustomerView], tag="customer.show"):
     """Show a customer, given by name or by the start of their ID."""
 
+    permission = Permission.INVOICES_READ
     customer: str
 
 
@@ -123,6 +126,7 @@ class SetCustomerTerms(RpcRequest[CustomerView], tag="customer.set"):
     `customer` can also name a member who has not applied.
     """
 
+    permission = Permission.PAYMENTS_WRITE
     customer: str
     status: str | None = None
     credit_limit: str | None = None
@@ -138,6 +142,7 @@ class SetCustomerTerms(RpcRequest[CustomerView], tag="customer.set"):
 class DecideCustomerMove(RpcRequest[CustomerView], tag="customer.move"):
     """Confirm or refuse the request to move a company's account to the site of the member `site`."""
 
+    permission = Permission.PAYMENTS_WRITE
     customer: str
     site: str
     is_confirmed: bool = True
@@ -146,6 +151,7 @@ class DecideCustomerMove(RpcRequest[CustomerView], tag="customer.move"):
 class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
     """Record money that a customer has paid in advance, or that was paid back to them."""
 
+    permission = Permission.PAYMENTS_WRITE
     customer: str
     amount: str
     is_repayment: bool = False
@@ -157,15 +163,19 @@ class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
 class IssueMonthlyInvoice(RpcRequest[InvoiceRunResult], tag="customer.invoice"):
     """Issue a customer's collective invoice now, for everything that has been shipped."""
 
+    permission = Permission.INVOICES_WRITE
     customer: str
 
 
 class ListSuppliers(RpcRequest[TradeAccountList], tag="supplier.list"):
     """List this member's trade accounts with other members."""
 
+    permission = Permission.PURCHASING_READ
+
 
 class ApplyToSuppliers(RpcRequest[TradeAccountList], tag="supplier.apply"):
     """Apply for trade accounts with the details in this member's invoice settings."""
 
+    permission = Permission.PURCHASING_WRITE
     sellers: tuple[str, ...]
     text: str = ""

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from coopnode.accounts import audit
-from coopnode.accounts.audit_descriptions import describe_sensitive_action
 from coopnode.common.i18n import _, format_datetime, translate_message
 from coopnode.core.context import NodeContext
+from coopnode.node.audit_descriptions import describe_sensitive_action
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
 from coopnode.storage.tables.audit_log import AuditRow

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.orders.rpc_schemas import OrderView
@@ -38,14 +39,24 @@ class OrderChanges(Struct, kw_only=True):
 class PreviewAmendment(RpcRequest[AmendmentSchema], tag="order.preview_amendment"):
     """Return what changing an order would do, without changing it."""
 
+    permission = Permission.ORDERS_WRITE
     order: str
     changes: OrderChanges
+
+    def list_permissions(self) -> list[Permission]:
+        """Changing what the customer pays needs a further permission."""
+        return [self.permission, Permission.CUSTOMER_PRICES_WRITE] if self.changes.affects_prices else [self.permission]
 
 
 class AmendOrder(RpcRequest[OrderView], tag="order.amend"):
     """Change an accepted order, or propose the change to the buyer if it needs their consent."""
 
+    permission = Permission.ORDERS_WRITE
     order: str
     changes: OrderChanges
     expected_version: int | None = None
     """As in `SubmitOrderAction`."""
+
+    def list_permissions(self) -> list[Permission]:
+        """Changing what the customer pays needs a further permission."""
+        return [self.permission, Permission.CUSTOMER_PRICES_WRITE] if self.changes.affects_prices else [self.permission]

@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -38,10 +39,13 @@ class DiscountList(PublishResult):
 class ListDiscounts(RpcRequest[DiscountList], tag="discount.list"):
     """List the discounts that this member gives and receives."""
 
+    permission = Permission.MARKETING_READ
+
 
 class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
     """Create or replace a discount. Amounts and dates are given as the user typed them."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str
     audience: str = "members"
     """One of the audiences in `protocol.catalog.discounts`."""
@@ -63,4 +67,5 @@ class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
 class RemoveDiscount(RpcRequest[PublishResult], tag="discount.remove"):
     """Remove a discount."""
 
+    permission = Permission.PRODUCTS_WRITE
     name: str

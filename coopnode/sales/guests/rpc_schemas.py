@@ -6,6 +6,7 @@ from typing import Literal
 
 from msgspec import Struct
 
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -40,10 +41,13 @@ class GuestSettingsView(Struct):
 class GetGuestSettings(RpcRequest[GuestSettingsView], tag="guest.show"):
     """Return this seller's guest limits and blocked buyers."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class SetGuestLimits(RpcRequest[GuestSettingsView], tag="guest.set"):
     """Change this seller's guest limits. None keeps a value."""
 
+    permission = Permission.SETTINGS_WRITE
     stock_percent: int | None = None
     confirmed_percent: int | None = None
     payment_days: int | None = None
@@ -53,6 +57,7 @@ class SetGuestLimits(RpcRequest[GuestSettingsView], tag="guest.set"):
 class BlockBuyer(RpcRequest[GuestSettingsView], tag="guest.block"):
     """Refuse or admit a buyer, given either as `buyer` or by one of their orders."""
 
+    permission = Permission.SETTINGS_WRITE
     buyer: str = ""
     """An email address, or the name or ID of a member, a company or a blocked buyer."""
     is_blocked: bool = True
@@ -72,6 +77,7 @@ class ErasedGuestData(Struct):
 class EraseGuestData(RpcRequest[ErasedGuestData], tag="guest.erase"):
     """Erase the checkouts, goal rooms and reports for which a guest entered this email address on this site."""
 
+    permission = Permission.SETTINGS_WRITE
     email: str
 
 
@@ -93,8 +99,11 @@ class HostedCompanies(Struct):
 class ListCompanies(RpcRequest[HostedCompanies], tag="guest.companies"):
     """List the company accounts on this node."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class CloseCompany(RpcRequest[HostedCompanies], tag="guest.close_company"):
     """Delete a company account from this node, by its full ID. Its orders are not canceled."""
 
+    permission = Permission.SETTINGS_WRITE
     company: str

@@ -7,6 +7,7 @@ from typing import Any
 from msgspec import Struct, field
 
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.schemas import PostalAddress
@@ -78,10 +79,13 @@ class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
 class GetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.show"):
     """Return the invoice settings."""
 
+    permission = Permission.INVOICES_READ
+
 
 class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.set"):
     """Update the settings for future invoices. None leaves a setting unchanged."""
 
+    permission = Permission.INVOICES_WRITE
     name: str | None = None
     address: str | None = None
     postcode: str | None = None
@@ -106,6 +110,14 @@ class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.
     prefix: str | None = None
     automatic: bool | None = None
     retention_years: int | None = None
+
+    def list_permissions(self) -> list[Permission]:
+        """Bank details need a further permission."""
+        return [self.permission, Permission.BANK_DETAILS_WRITE] if self.is_sensitive() else [self.permission]
+
+    def is_sensitive(self) -> bool:
+        """Return whether bank details are given."""
+        return (self.account_holder, self.iban, self.bic) != (None, None, None)
 
 
 class InvoiceGaps(Struct):
@@ -148,12 +160,14 @@ class InvoiceCheck(Struct):
 class CheckInvoice(RpcRequest[InvoiceCheck], tag="invoice.check"):
     """Check whether an order can be invoiced, without drawing a number."""
 
+    permission = Permission.INVOICES_READ
     order: str
 
 
 class IssueInvoice(RpcRequest[OrderView], tag="invoice.issue"):
     """Issue an invoice, supplying details that the order lacks. Later invoices and credit notes reuse them."""
 
+    permission = Permission.INVOICES_WRITE
     order: str
     data: dict[str, Any] = field(default_factory=dict)
     """Fields of the `invoice` event, such as `lines`; see protocol/spec/orders.md."""
@@ -173,6 +187,7 @@ class OrderDocumentFile(Struct):
 class ExportOrderDocument(RpcRequest[OrderDocumentFile], tag="order.document"):
     """Export one of an order's documents. Without a number, the latest of its kind."""
 
+    permission = Permission.INVOICES_READ
     order: str
     kind: str
     number: str = ""
@@ -184,6 +199,7 @@ class ExportOrderDocument(RpcRequest[OrderDocumentFile], tag="order.document"):
 class VoidInvoice(RpcRequest[OrderView], tag="invoice.void"):
     """Void an invoice with a full credit note so that it can be reissued. Defaults to the order's latest."""
 
+    permission = Permission.INVOICES_WRITE
     order: str
     invoice: str = ""
     text: str = ""

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.legal.schemas import LegalText
 
@@ -42,10 +43,13 @@ class WithdrawalView(Struct, kw_only=True):
 class ListLegalTexts(RpcRequest[LegalTextList], tag="legal.list"):
     """List this member's legal texts."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class SetLegalText(RpcRequest[PublishResult], tag="legal.set"):
     """Publish a legal text in one language. Orders keep the version with which they were placed."""
 
+    permission = Permission.SETTINGS_WRITE
     kind: str
     language: str
     text: str
@@ -55,5 +59,6 @@ class SetLegalText(RpcRequest[PublishResult], tag="legal.set"):
 class GetLegalTemplate(RpcRequest[LegalTemplate], tag="legal.template"):
     """Return a template for a legal text in English, German or French. It is not legal advice."""
 
+    permission = Permission.SETTINGS_READ
     kind: str
     language: str

@@ -12,8 +12,10 @@ from msgspec import Struct, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
 from coopnode.sales.legal.schemas import LegalTextVersion
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
@@ -278,6 +280,7 @@ class OrderView(Struct, kw_only=True):
 class ListOrders(RpcRequest[OrderList], tag="order.list"):
     """List sales or purchases, starting with those that need action."""
 
+    permission = Permission.ORDERS_READ
     side: str = "seller"
     needs_action: bool = False
     status: str = "all"
@@ -312,6 +315,7 @@ class SalesSummary(Struct):
 class GetSalesSummary(RpcRequest[SalesSummary], tag="order.summary"):
     """Sum the sales of several periods that end now."""
 
+    permission = Permission.ORDERS_READ
     since_ms: list[int]
     """The start of each period, latest first."""
 
@@ -319,6 +323,7 @@ class GetSalesSummary(RpcRequest[SalesSummary], tag="order.summary"):
 class GetOrder(RpcRequest[OrderView], tag="order.show"):
     """Return an order."""
 
+    permission = Permission.ORDERS_READ
     order: str
     side: str = ""
 
@@ -335,6 +340,7 @@ class OrderPriceLimit(Struct):
 class BuyItems(RpcRequest[OrderView], tag="order.buy"):
     """Request a quote from a member. With a price limit, the order is placed if the quote is within it."""
 
+    permission = Permission.PURCHASING_WRITE
     member: str
     """A name or an ID prefix."""
     items: list[tuple[str, Quantity]]
@@ -347,9 +353,23 @@ class BuyItems(RpcRequest[OrderView], tag="order.buy"):
     """Name or kind of one of the seller's payment methods; empty for their first."""
 
 
+_SELLER_PERMISSIONS: dict[str, Permission] = {
+    OrderEventKind.QUOTE: Permission.CUSTOMER_PRICES_WRITE,
+    OrderEventKind.SHIPMENT: Permission.SHIPMENTS_WRITE,
+    OrderEventKind.RECEIVE_RETURN: Permission.SHIPMENTS_WRITE,
+    OrderEventKind.INVOICE: Permission.INVOICES_WRITE,
+    OrderEventKind.CREDIT_NOTE: Permission.INVOICES_WRITE,
+    OrderEventKind.REFUND: Permission.PAYMENTS_WRITE,
+    OrderEventKind.CONFIRM_PAYMENT: Permission.PAYMENTS_WRITE,
+    OrderEventKind.PAYMENT_REMINDER: Permission.PAYMENTS_WRITE,
+    OrderEventKind.PAYMENT_LINK: Permission.BANK_DETAILS_WRITE,
+}
+
+
 class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
     """Send an order event, such as `accept` or `shipment`."""
 
+    permission = Permission.ORDERS_WRITE
     order: str
     action: str
     data: dict[str, Any] = field(default_factory=dict)
@@ -359,6 +379,18 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
     """The version that the user saw. The action fails if the order has changed, which prevents double submission."""
     keep_price: bool = False
     """For a refund that is not due: have the buyer owe the amount again, instead of lowering the price by it."""
+
+    def list_permissions(self) -> list[Permission]:
+        """Return the buyer's permission, the seller's for this action, or both if the side is left open."""
+        by_side = {
+            "buyer": Permission.PURCHASING_WRITE,
+            "seller": _SELLER_PERMISSIONS.get(self.action, self.permission),
+        }
+        return [by_side[self.side]] if self.side in by_side else list(by_side.values())
+
+    def is_sensitive(self) -> bool:
+        """Return whether the event tells the customer where to pay."""
+        return self.action == OrderEventKind.PAYMENT_LINK
 
 
 class CustomerErasure(Struct):
@@ -374,6 +406,7 @@ class CustomerErasure(Struct):
 class EraseCustomerData(RpcRequest[CustomerErasure], tag="order.erase"):
     """Erase an order's customer name and address. Its items, signatures and invoices are kept."""
 
+    permission = Permission.SETTINGS_WRITE
     order: str
     force: bool = False
     """Erase even if the order has yet to be shipped."""
@@ -388,6 +421,8 @@ class MarkedRead(Struct):
 class MarkOrderRead(RpcRequest[MarkedRead], tag="order.mark_read"):
     """Mark an order's notifications as read."""
 
+    permission = Permission.ORDERS_READ
+    is_audited = False
     order: str
     side: str = ""
 
@@ -423,6 +458,7 @@ class PickList(Struct):
 class GetPickList(RpcRequest[PickList], tag="order.pick_list"):
     """Return the pick list: the products still to be shipped for all accepted orders."""
 
+    permission = Permission.ORDERS_READ
     date: str = ""
     """Only orders for this delivery or pickup day, as YYYY-MM-DD."""
 
@@ -436,6 +472,8 @@ class RouteDeliveryList(Struct):
 class ListRouteDeliveries(RpcRequest[RouteDeliveryList], tag="order.route_deliveries"):
     """List the open consolidated deliveries that this member carries, with their stops."""
 
+    permission = Permission.ORDERS_READ
+
 
 class OrderCsvBatch(Struct):
     """One batch of a CSV export of orders. Only the first batch has the header row."""
@@ -447,6 +485,7 @@ class OrderCsvBatch(Struct):
 class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
     """Export orders as CSV, filtered as in `ListOrders`. Repeat with the next offset until `order_count` is 0."""
 
+    permission = Permission.INVOICES_READ
     side: str = "seller"
     status: str = "placed"
     query: str = ""
@@ -475,10 +514,13 @@ class SavedReplyList(Struct):
 class ListSavedReplies(RpcRequest[SavedReplyList], tag="saved_reply.list"):
     """List the seller's saved replies, which are templates for messages to customers."""
 
+    permission = Permission.ORDERS_READ
+
 
 class SetSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.set"):
     """Add or replace a saved reply, a template for messages to customers."""
 
+    permission = Permission.ORDERS_WRITE
     name: str
     text: str
 
@@ -486,6 +528,7 @@ class SetSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.set"):
 class RemoveSavedReply(RpcRequest[SavedReplyList], tag="saved_reply.remove"):
     """Delete a saved reply, a template for messages to customers."""
 
+    permission = Permission.ORDERS_WRITE
     name: str
 
 
@@ -506,3 +549,5 @@ class OutboxView(Struct):
 
 class ListOutbox(RpcRequest[OutboxView], tag="outbox.list"):
     """List the undelivered direct messages."""
+
+    permission = Permission.SETTINGS_READ

@@ -7,6 +7,7 @@ from msgspec import Struct
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -53,10 +54,14 @@ class PaymentMethodList(PublishResult):
 class ListPaymentMethods(RpcRequest[PaymentMethodList], tag="payment.list"):
     """List this member's payment methods."""
 
+    permission = Permission.PAYMENTS_READ
+
 
 class AddPaymentMethod(RpcRequest[PublishResult], tag="payment.add"):
     """Add a payment method, or replace the one with the same name."""
 
+    permission = Permission.BANK_DETAILS_WRITE
+    sensitive_action = Message("Changed a payment method or its bank details")
     method: PaymentMethodSettings
     api_key: str = ""
     """For stripe: a secret or restricted key. Empty keeps the stored one."""
@@ -67,6 +72,8 @@ class AddPaymentMethod(RpcRequest[PublishResult], tag="payment.add"):
 class RemovePaymentMethod(RpcRequest[PublishResult], tag="payment.remove"):
     """Stop offering a payment method. Orders that chose it can still be paid."""
 
+    permission = Permission.BANK_DETAILS_WRITE
+    sensitive_action = Message("Removed a payment method")
     name: str
 
 
@@ -81,6 +88,7 @@ class StripeOrderStatus(Struct):
 class RefundCardPayment(RpcRequest[PriceSchema], tag="payment.refund"):
     """Have Stripe pay money back. The refund is recorded on the order once Stripe confirms it."""
 
+    permission = Permission.PAYMENTS_WRITE
     order: str
     amount_minor: int | None = None
     """By default, what the buyer has overpaid."""

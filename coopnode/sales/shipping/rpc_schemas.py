@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -33,10 +34,13 @@ class ShippingMethodList(PublishResult):
 class ListShippingMethods(RpcRequest[ShippingMethodList], tag="shipping.list"):
     """List this member's shipping methods."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
     """Create or replace a shipping method."""
 
+    permission = Permission.SETTINGS_WRITE
     name: str
     fee_minor: int
     currency: str
@@ -60,6 +64,7 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
 class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):
     """Remove a shipping method."""
 
+    permission = Permission.SETTINGS_WRITE
     name: str
 
 
@@ -87,10 +92,13 @@ class PickupRouteList(PublishResult):
 class ListPickupRoutes(RpcRequest[PickupRouteList], tag="pickup_route.list"):
     """List this member's pickup routes."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class SetPickupRoute(RpcRequest[PublishResult], tag="pickup_route.set"):
     """Create or replace a pickup route."""
 
+    permission = Permission.SETTINGS_WRITE
     name: str
     fee_minor: int
     """Base fee per route."""
@@ -112,6 +120,7 @@ class SetPickupRoute(RpcRequest[PublishResult], tag="pickup_route.set"):
 class RemovePickupRoute(RpcRequest[PublishResult], tag="pickup_route.remove"):
     """Remove a pickup route."""
 
+    permission = Permission.SETTINGS_WRITE
     name: str
 
 
@@ -151,10 +160,13 @@ class DeliveryDaysList(PublishResult):
 class ListDeliveryDays(RpcRequest[DeliveryDaysList], tag="delivery_days.list"):
     """List this member's delivery and pickup days with their bookings."""
 
+    permission = Permission.SETTINGS_READ
+
 
 class SetDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.set"):
     """Offer a shipping method only on certain days. Existing orders keep their days."""
 
+    permission = Permission.SETTINGS_WRITE
     method: str
     """The name of a shipping method, or "pick-up"."""
     weekdays: tuple[int, ...]
@@ -175,4 +187,5 @@ class SetDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.set"):
 class RemoveDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.remove"):
     """Offer a shipping method without fixed days again."""
 
+    permission = Permission.SETTINGS_WRITE
     method: str

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
@@ -26,10 +27,13 @@ class TaxRateList(PublishResult):
 class ListTaxRates(RpcRequest[TaxRateList], tag="tax.list"):
     """List this member's tax rates by destination."""
 
+    permission = Permission.INVOICES_READ
+
 
 class SetTaxRate(RpcRequest[PublishResult], tag="tax.set"):
     """Add or replace the tax rate for goods that are shipped to a destination."""
 
+    permission = Permission.INVOICES_WRITE
     destination: str
     """A country (ISO 3166-1) such as FR, or a state (ISO 3166-2) such as US-NY."""
     percent: str
@@ -42,6 +46,7 @@ class SetTaxRate(RpcRequest[PublishResult], tag="tax.set"):
 class RemoveTaxRate(RpcRequest[PublishResult], tag="tax.remove"):
     """Remove a row from the tax table."""
 
+    permission = Permission.INVOICES_WRITE
     destination: str
     postcode: str = ""
     tax_class: str = ""

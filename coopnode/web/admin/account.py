@@ -10,9 +10,9 @@ from aiohttp import web
 from markupsafe import Markup
 
 from coopnode.accounts import passkeys, passwords, totp
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.permissions import Permission
 from coopnode.common.qr import render_qr_svg
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction

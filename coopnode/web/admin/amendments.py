@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.orders.rpc_schemas import GetOrder
@@ -30,7 +30,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form, preview: AmendmentSchema | None, error_message: str
     ) -> web.StreamResponse:
-        order = await admin.node.execute(GetOrder(request.match_info["order"], OrderSide.SELLER.value))
+        order = await admin.execute(request, GetOrder(request.match_info["order"], OrderSide.SELLER.value))
         values = {"order": order, "entered": form, "preview": preview, "error_message": error_message}
         status = 400 if error_message else 200
         return await admin.render_page(request, "admin/order_edit.html", lambda *_: values, status=status)
@@ -40,18 +40,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         order = request.match_info["order"]
         try:
             changes = _parse_changes(form)
-            if changes.affects_prices:
-                admin.require(request, Permission.CUSTOMER_PRICES_WRITE)
             if not form.get("version", "").isdecimal():
-                preview = await admin.node.execute(PreviewAmendment(order, changes))
+                preview = await admin.execute(request, PreviewAmendment(order, changes))
                 return await render(request, form, preview, "")
-            await admin.node.execute(AmendOrder(order, changes, int(form["version"])))
+            await admin.execute(request, AmendOrder(order, changes, int(form["version"])))
         except NodeError as error:
             return await render(request, form, None, translate_message(error))
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="order_updated")
 
     yield admin.page_route(PATH, show_form, Permission.ORDERS_WRITE)
-    yield admin.form_route(PATH, submit_form, Permission.ORDERS_WRITE)
+    yield admin.form_route(PATH, submit_form, AmendOrder)
 
 
 def _parse_changes(form: Form) -> OrderChanges:

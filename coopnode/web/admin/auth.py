@@ -10,18 +10,21 @@ import base64
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 from urllib.parse import urlsplit
 
 import msgspec
 from aiohttp import hdrs, web
 
 from coopnode.accounts import audit, passkeys
-from coopnode.accounts.permissions import Permission
+from coopnode.accounts.actors import Actor, PermissionDeniedError, StaleAuthenticationError
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
+from coopnode.common.permissions import Permission
+from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core import keystore
 from coopnode.node.runtime import NodeRuntime
@@ -40,6 +43,8 @@ from coopnode.web.request_bodies import (
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
+Access = Permission | type[RpcRequest[Any]]
+"""Who may use a route: whoever may run an operation or, for a route without one of its own, has a permission."""
 ACCOUNT_PATH, CONFIRM_PATH, LOGOUT_PATH = "/admin/account", "/admin/confirm", "/admin/logout"
 SAVED_FORM_FIELD = "saved_form"
 """Carries a submitted form, encrypted, through the page that asks the user to authenticate again."""
@@ -50,18 +55,11 @@ class _AdminRequest:
     """What an admin route knows about its request."""
 
     current: UserSession
+    actor: Actor
     is_sensitive: bool = False
 
 
 _STATE_KEY = web.RequestKey("admin", _AdminRequest)
-
-
-class _StaleAuthenticationError(Exception):
-    """The user must authenticate again. Not a NodeError, which handlers catch."""
-
-
-class _PermissionDeniedError(Exception):
-    """The user lacks a permission. Not a NodeError, which handlers catch."""
 
 
 class AdminAuth:
@@ -73,18 +71,16 @@ class AdminAuth:
 
     # Routes
 
-    def page_route(
-        self, path: str, handler: PageHandler, permission: Permission, *, fresh: bool = False
-    ) -> web.RouteDef:
-        """Return a GET route that requires *permission*. For *fresh*, see `require_fresh`. Downloads are audited."""
+    def page_route(self, path: str, handler: PageHandler, access: Access, *, fresh: bool = False) -> web.RouteDef:
+        """Return a GET route that requires *access*. For *fresh*, see `require_fresh`. Downloads are audited."""
 
         async def handle(request: web.Request) -> web.StreamResponse:
             csrf.check_host(request, self.node.context.config.public_url)
             current = await self._find_session(request)
             if current is None:
                 return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
-            request[_STATE_KEY] = _AdminRequest(current)
-            return await self._run(request, None, partial(handler, request), permission, fresh=fresh)
+            request[_STATE_KEY] = self._create_state(request, current)
+            return await self._run(request, None, partial(handler, request), access, fresh=fresh)
 
         handle.__doc__ = handler.__doc__
         return web.get(path, handle)
@@ -93,41 +89,40 @@ class AdminAuth:
         self,
         path: str,
         handler: FormHandler,
-        permission: Permission,
+        access: Access,
         *,
         fresh: bool = False,
         max_bytes: int = MAX_BODY_BYTES,
     ) -> web.RouteDef:
-        """Return a POST route that requires *permission* and a valid CSRF token, and that writes the audit log.
+        """Return a POST route that requires *access* and a valid CSRF token, and that writes the audit log.
 
         For *fresh*, see `require_fresh`. *max_bytes* allows a larger form.
         """
+        permission = access if isinstance(access, Permission) else access.permission
 
         async def handle(request: web.Request) -> web.StreamResponse:
             current = await self.require_login(request)
             await read_posted_form(request, max_bytes if current.can(permission) else MAX_BODY_BYTES, is_staff=True)
             form = await read_form(request)
             # Checked again because a client can hold back the body until its user has been removed.
-            request[_STATE_KEY] = _AdminRequest(await self.require_login(request))
+            request[_STATE_KEY] = self._create_state(request, await self.require_login(request))
             csrf.check_csrf_token(self.get_session_token(request), form)
             if SAVED_FORM_FIELD in form and path != CONFIRM_PATH:
                 form = self._restore_form(request, form[SAVED_FORM_FIELD])
-            return await self._run(request, form, partial(handler, request, form), permission, fresh=fresh)
+            return await self._run(request, form, partial(handler, request, form), access, fresh=fresh)
 
         handle.__doc__ = handler.__doc__
         return web.post(path, handle)
 
-    def upload_route(
-        self, path: str, handler: PageHandler, permission: Permission, *, fresh: bool = False
-    ) -> web.RouteDef:
+    def upload_route(self, path: str, handler: PageHandler, access: Access, *, fresh: bool = False) -> web.RouteDef:
         """Like `form_route`, for a handler that streams the body and therefore checks the CSRF token itself.
 
         An upload is not kept while the user authenticates again, so make the page with the form `fresh` too.
         """
 
         async def handle(request: web.Request) -> web.StreamResponse:
-            request[_STATE_KEY] = _AdminRequest(await self.require_login(request))
-            return await self._run(request, None, partial(handler, request), permission, fresh=fresh)
+            request[_STATE_KEY] = self._create_state(request, await self.require_login(request))
+            return await self._run(request, None, partial(handler, request), access, fresh=fresh)
 
         handle.__doc__ = handler.__doc__
         return web.post(path, handle)
@@ -137,11 +132,17 @@ class AdminAuth:
         request: web.Request,
         form: Form | None,
         call: partial[Awaitable[web.StreamResponse]],
-        permission: Permission,
+        access: Access,
         *,
         fresh: bool,
     ) -> web.StreamResponse:
-        """Run a handler if the user may, and record the outcome."""
+        """Run a handler if the user may, and record the outcome unless an operation has done so."""
+        if isinstance(access, Permission):
+            action = f"{call.func.__module__.removesuffix('.admin').rpartition('.')[2]}.{call.func.__name__}"
+            permission = access
+        else:
+            action, permission = get_operation_name(access), access.permission
+            fresh |= access.sensitive_action is not None
         state, is_post = request[_STATE_KEY], request.method == "POST"
         outcome, is_audited = AuditOutcome.FAILED, is_post and request.path != CONFIRM_PATH
         try:
@@ -156,41 +157,49 @@ class AdminAuth:
             if response.status < 400:
                 outcome = AuditOutcome.OK
             is_audited |= state.is_sensitive or response.headers.get(hdrs.CONTENT_DISPOSITION, "").startswith("attach")
-        except _PermissionDeniedError:
+        except PermissionDeniedError:
             outcome, is_audited = AuditOutcome.DENIED, True
             raise permission_denied_error() from None
-        except _StaleAuthenticationError:
+        except StaleAuthenticationError:
             is_audited = False
             next_path = request.rel_url.raw_path_qs if form is not None or not is_post else "/admin"
             response = await self.render_confirmation(request, next_path, self._save_form(request, form))
         finally:
-            if is_audited:
-                action = f"{call.func.__module__.rpartition('.')[2]}.{getattr(call.func, '__name__', 'submit')}"
-                await self._record(request, state, action, audit.describe_target(form or {}, request.path), outcome)
+            if is_audited and not state.actor.events:
+                await self._record(state, action, audit.describe_target(form or {}, request.path), outcome)
         return _mark_no_store(response)
 
-    async def _record(
-        self, request: web.Request, state: _AdminRequest, action: str, target: str, outcome: AuditOutcome
-    ) -> None:
-        username, address = state.current.user.username, get_client_address(request)
-        await self.node.record_audit_event(
-            audit.AuditEvent(AuditChannel.WEB, username, action, target, outcome, state.is_sensitive, address)
-        )
+    def _create_state(self, request: web.Request, current: UserSession) -> _AdminRequest:
+        is_fresh, address = self.node.context.env.now_ms() < current.session.fresh_until_ms, get_client_address(request)
+        actor = Actor(AuditChannel.WEB, current.user.username, current.permissions, is_fresh, address, request.path)
+        return _AdminRequest(current, actor)
 
-    # Checks inside the handler of an admin route
+    async def _record(self, state: _AdminRequest, action: str, target: str, outcome: AuditOutcome) -> None:
+        actor = state.actor
+        event = audit.AuditEvent(actor.channel, actor.name, action, target, outcome, state.is_sensitive, actor.address)
+        await self.node.record_audit_event(event)
+
+    # Inside the handler of an admin route
+
+    async def execute(self, request: web.Request, operation: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation as the logged-in user. It can end the request as `require` and `require_fresh` do."""
+        return await self.node.execute_as(request[_STATE_KEY].actor, operation)
 
     def get_user(self, request: web.Request) -> UserRow:
         """Return the logged-in user."""
         return request[_STATE_KEY].current.user
 
-    def can(self, request: web.Request, permission: Permission) -> bool:
-        """Return whether the user has a permission. Templates have `can("orders:read")`."""
-        return request[_STATE_KEY].current.can(permission)
+    def can(self, request: web.Request, *permissions: Permission) -> bool:
+        """Return whether the user has all the permissions. Templates have `can("orders:read")`."""
+        return request[_STATE_KEY].current.permissions.issuperset(permissions)
 
     def require(self, request: web.Request, permission: Permission) -> None:
         """End the request with 403 unless the user has a permission beyond the route's own."""
-        if not self.can(request, permission):
-            raise _PermissionDeniedError
+        request[_STATE_KEY].actor.require(permission)
+
+    def require_operation(self, request: web.Request, operation: RpcRequest[Any]) -> None:
+        """End the request as `execute` would if the user may not run an operation, without running it."""
+        request[_STATE_KEY].actor.require(*operation.list_permissions(), fresh=operation.is_sensitive())
 
     def require_fresh(self, request: web.Request) -> None:
         """Mark the request as sensitive, so that the owner is notified if it succeeds. Call it before any change.
@@ -199,8 +208,7 @@ class AdminAuth:
         request is then repeated with the same form.
         """
         state = request[_STATE_KEY]
-        if self.node.context.env.now_ms() >= state.current.session.fresh_until_ms:
-            raise _StaleAuthenticationError
+        state.actor.require(fresh=True)
         state.is_sensitive = True
 
     # Checks for pages outside /admin
@@ -236,7 +244,7 @@ class AdminAuth:
     async def record_action(self, request: web.Request, action: str, target: str = "") -> None:
         """Record in the audit log that the logged-in user did something for the business on a public page."""
         if current := await self._find_session(request):
-            await self._record(request, _AdminRequest(current), action, target, AuditOutcome.OK)
+            await self._record(self._create_state(request, current), action, target, AuditOutcome.OK)
 
     async def get_buyer_id(self, request: web.Request) -> bytes | None:
         """Return the member's ID if the visitor buys for it, or None. Shopping pages then exclude its listings."""

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, parse_branding, read_branding
+from coopnode.common.permissions import Permission
 from coopnode.governance.rpc_schemas import CreateProposal, SetPolicyEffect
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -47,9 +47,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch():
                 colors = parse_branding(f"accent={form.get('accent', '')} banner={form.get('banner', '')}")
                 effect = SetPolicyEffect(name=BRANDING_PARAMETER, value=replace(colors, logo=logo).to_policy_value())
-                proposal = await node.execute(CreateProposal(title=form.get("title", "").strip(), effect=effect))
+                proposal = await admin.execute(
+                    request, CreateProposal(title=form.get("title", "").strip(), effect=effect)
+                )
                 return see_other(f"/votes/{proposal.id}", done="proposed")
         return await render(request, form, errors)
 
     yield admin.page_route(PATH, show_branding, Permission.GOVERNANCE_READ)
-    yield admin.form_route(PATH, propose_branding, Permission.GOVERNANCE_VOTE, max_bytes=MAX_UPLOAD_BYTES)
+    yield admin.form_route(PATH, propose_branding, CreateProposal, max_bytes=MAX_UPLOAD_BYTES)

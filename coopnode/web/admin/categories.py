@@ -8,7 +8,6 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.categories.rpc_schemas import ListCategories, MapCategories
 from coopnode.common import i18n
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -28,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        overview = await admin.node.execute(ListCategories(i18n.get_locale()))
+        overview = await admin.execute(request, ListCategories(i18n.get_locale()))
         text, page_text = request.query.get("q", "").strip(), request.query.get("page", "")
         matches = [entry for entry in overview.own if text.casefold() in entry.name.casefold()]
         matches.sort(key=lambda entry: entry.result is not None)
@@ -52,14 +51,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Save the choices of one page."""
         errors = FormErrors()
         with errors.catch():
-            await admin.node.execute(MapCategories(_read_choices(form)))
+            await admin.execute(request, MapCategories(_read_choices(form)))
         if errors:
             return await render(request, form, errors)
         kept = {name: request.query[name] for name in ("q", "page") if request.query.get(name)}
         return see_other(f"{PATH}?{urlencode(kept | {'done': 'saved'})}")
 
-    yield admin.page_route(PATH, show_categories, Permission.PRODUCTS_READ)
-    yield admin.form_route(PATH, save_mappings, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(PATH, show_categories, ListCategories)
+    yield admin.form_route(PATH, save_mappings, MapCategories)
 
 
 def _read_choices(form: Form) -> dict[str, str]:

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.views import GovernanceView
@@ -110,4 +110,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/health.html", build)
 
     yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
-    yield admin.page_route("/admin/health", show_health, Permission.SETTINGS_READ)
+    yield admin.page_route("/admin/health", show_health, GetStatus)

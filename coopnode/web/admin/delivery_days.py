@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError
 from coopnode.sales.shipping.rpc_schemas import DeliveryDaysView, ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
@@ -25,7 +24,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, None, FormErrors())
 
     async def render(request: web.Request, form: Form | None, errors: FormErrors) -> web.StreamResponse:
-        result = await admin.node.execute(ListDeliveryDays())
+        result = await admin.execute(request, ListDeliveryDays())
         if form is None:
             edited = next((view for view in result.schedules if view.method == request.query.get("method")), None)
             defaults = {"cutoff_days": "1", "cutoff_time": "12:00", "time_zone": result.default_time_zone}
@@ -39,17 +38,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create or replace a shipping method's schedule."""
         errors = FormErrors()
         with errors.catch():
-            await admin.node.execute(_parse_form(form))
+            await admin.execute(request, _parse_form(form))
         return await render(request, form, errors) if errors else see_other(PATH, done="saved")
 
-    async def remove_schedule(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_schedule(request: web.Request, form: Form) -> web.StreamResponse:
         """Offer a shipping method without fixed days again."""
-        await admin.node.execute(RemoveDeliveryDays(form.get("method", "")))
+        await admin.execute(request, RemoveDeliveryDays(form.get("method", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_schedules, Permission.SETTINGS_READ)
-    yield admin.form_route(PATH, save_schedule, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_schedule, Permission.SETTINGS_WRITE)
+    yield admin.page_route(PATH, show_schedules, ListDeliveryDays)
+    yield admin.form_route(PATH, save_schedule, SetDeliveryDays)
+    yield admin.form_route(f"{PATH}/remove", remove_schedule, RemoveDeliveryDays)
 
 
 def _to_form_values(view: DeliveryDaysView) -> Form:

@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
@@ -39,7 +38,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        result = await node.execute(ListDiscounts())
+        result = await admin.execute(request, ListDiscounts())
         selected = next((discount for discount in result.discounts if discount.name == request.query.get("name")), None)
         values = form if form is not None else _to_form_values(selected, node.context.config.currency)
 
@@ -56,19 +55,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_discount(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a discount."""
         try:
-            await node.execute(_parse_form(form))
+            await admin.execute(request, _parse_form(form))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="discount_saved")
 
-    async def remove_discount(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_discount(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a discount."""
-        await node.execute(RemoveDiscount(form.get("name", "")))
+        await admin.execute(request, RemoveDiscount(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_discounts, Permission.MARKETING_READ)
-    yield admin.form_route(PATH, save_discount, Permission.PRODUCTS_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_discount, Permission.PRODUCTS_WRITE)
+    yield admin.page_route(PATH, show_discounts, ListDiscounts)
+    yield admin.form_route(PATH, save_discount, SetDiscount)
+    yield admin.form_route(f"{PATH}/remove", remove_discount, RemoveDiscount)
 
 
 def _parse_form(form: Form) -> SetDiscount:

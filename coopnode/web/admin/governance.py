@@ -8,11 +8,11 @@ from dataclasses import dataclass
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import format_scaled, translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status
@@ -76,44 +76,44 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def cast_ballot(request: web.Request, form: Form) -> web.StreamResponse:
         """Cast or change the member's ballot."""
         proposal_id = request.match_info["id"]
-        proposal = await admin.node.execute(GetProposal(proposal_id))
+        proposal = await admin.execute(request, GetProposal(proposal_id))
         choice = _parse_ballot(proposal, form)
         if form.get("against"):
             chosen = choice if isinstance(choice, list) else []
             choice = governance_parsing.reject_other_candidates(chosen, proposal.method, len(proposal.options))
-        await admin.node.execute(CastBallot(proposal_id, choice, form.get("reason", "").strip()))
+        await admin.execute(request, CastBallot(proposal_id, choice, form.get("reason", "").strip()))
         await confirm_ballots(admin.node)
         return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
 
     async def export_secret_poll(request: web.Request) -> web.StreamResponse:
         """Download a secret poll as a Belenios archive."""
         await fetch_export_records(admin.node, admin.node.forwarder, request.match_info["id"])
-        export = await admin.node.execute(ExportSecretPoll(request.match_info["id"]))
+        export = await admin.execute(request, ExportSecretPoll(request.match_info["id"]))
         headers = {"Content-Disposition": f'attachment; filename="{export.file_name}"'}
         return web.Response(body=export.archive, content_type="application/x-tar", headers=headers)
 
     async def second_proposal(request: web.Request, _: Form) -> web.StreamResponse:
         """Second a proposal."""
-        await admin.node.execute(SecondProposal(request.match_info["id"]))
+        await admin.execute(request, SecondProposal(request.match_info["id"]))
         return _redirect_to_proposal(request.match_info["id"], "seconded")
 
     async def post_comment(request: web.Request, form: Form) -> web.StreamResponse:
         """Comment on a proposal."""
         text = form.get("text", "").strip().replace("\r\n", "\n")
         if text:
-            await admin.node.execute(CommentOnProposal(request.match_info["id"], text))
+            await admin.execute(request, CommentOnProposal(request.match_info["id"], text))
         return _redirect_to_proposal(request.match_info["id"], "commented")
 
     async def publish_outcome(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish the proposer's summary of what became of a decision."""
-        await admin.node.execute(
-            ConcludeProposal(request.match_info["id"], form.get("text", "").strip().replace("\r\n", "\n"))
+        await admin.execute(
+            request, ConcludeProposal(request.match_info["id"], form.get("text", "").strip().replace("\r\n", "\n"))
         )
         return _redirect_to_proposal(request.match_info["id"], "commented")
 
     async def call_to_reconvene(request: web.Request, _: Form) -> web.StreamResponse:
         """Call on the members to continue without unresponsive tellers."""
-        await admin.node.execute(CallToReconvene())
+        await admin.execute(request, CallToReconvene())
         return see_other("/admin", done="reconvene_called")
 
     async def show_proposal_form(request: web.Request) -> web.StreamResponse:
@@ -121,7 +121,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {name: request.query.get(name, "") for name in ("kind", "application")}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        applications = (await admin.node.execute(ListApplications())).applications
+        applications = (await admin.execute(request, ListApplications())).applications
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             governance = GovernanceView(tx, admin.node.context, catalog)
@@ -145,9 +145,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def submit_proposal(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal."""
-        if form.get("payee") or form.get("claim"):  # where money goes, or whose key speaks for a member
-            admin.require_fresh(request)
-        applications = (await admin.node.execute(ListApplications())).applications
+        applications = (await admin.execute(request, ListApplications())).applications
 
         def get_proposal_form(tx: Transaction) -> ProposalForm:
             context = admin.node.context
@@ -160,7 +158,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             review_ms = admin.node.context.env.now_ms() + governance_parsing.parse_duration(review) if review else 0
             window_ms = governance_parsing.parse_duration(voting_period) if voting_period else None
             question = (await admin.node.read(get_proposal_form)).parse(form)
-            proposal = await admin.node.execute(
+            proposal = await admin.execute(
+                request,
                 CreateProposal(
                     title=form.get("title", "").strip(),
                     text=form.get("text", "").strip().replace("\r\n", "\n"),
@@ -175,20 +174,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     secret={"secret": True, "open": False}.get(form.get("ballots", "")),
                     hidden=form.get("hidden") == "1",
                     review_ms=review_ms,
-                )
+                ),
             )
         except (NodeError, ProtocolError) as error:
             return await render(request, form, translate_message(error))
         return _redirect_to_proposal(proposal.id, "proposed")
 
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, Permission.GOVERNANCE_VOTE)
-    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, Permission.GOVERNANCE_READ)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/outcome", publish_outcome, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route("/admin/reconvene", call_to_reconvene, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, CastBallot)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal, SecondProposal)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, CommentOnProposal)
+    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, ExportSecretPoll)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/outcome", publish_outcome, ConcludeProposal)
+    yield admin.form_route("/admin/reconvene", call_to_reconvene, CallToReconvene)
     yield admin.page_route("/admin/propose", show_proposal_form, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route("/admin/propose", submit_proposal, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route("/admin/propose", submit_proposal, CreateProposal)
 
 
 def build_ballot_form(

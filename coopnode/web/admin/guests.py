@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
@@ -35,7 +34,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        settings, hosted = await admin.node.execute(GetGuestSettings()), await admin.node.execute(ListCompanies())
+        settings, hosted = (
+            await admin.execute(request, GetGuestSettings()),
+            await admin.execute(request, ListCompanies()),
+        )
 
         def build(_: Transaction, catalog: CatalogReader) -> Json:
             return {
@@ -54,7 +56,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Change the limits."""
         try:
             values = {name: _parse_number(form.get(name, "")) for name in SetGuestLimits.__struct_fields__}
-            await admin.node.execute(SetGuestLimits(**values))
+            await admin.execute(request, SetGuestLimits(**values))
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="saved")
@@ -62,8 +64,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def block_buyer(request: web.Request, form: Form) -> web.StreamResponse:
         """Refuse `buyer` or whoever placed `order`, or with `unblock` admit them again."""
         try:
-            await admin.node.execute(
-                BlockBuyer(form.get("buyer", ""), "unblock" not in form, form.get("order", ""), "site_only" in form)
+            await admin.execute(
+                request,
+                BlockBuyer(form.get("buyer", ""), "unblock" not in form, form.get("order", ""), "site_only" in form),
             )
         except NodeError as error:
             return await render(request, form, translate_message(error))
@@ -72,7 +75,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
         """Erase the data of the guest with the address `email`."""
         try:
-            await admin.node.execute(EraseGuestData(form.get("email", "")))
+            await admin.execute(request, EraseGuestData(form.get("email", "")))
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="guest_erased")
@@ -80,16 +83,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def close_company(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete the company account with the ID `company`."""
         try:
-            await admin.node.execute(CloseCompany(form.get("company", "")))
+            await admin.execute(request, CloseCompany(form.get("company", "")))
         except NodeError as error:
             return await render(request, {}, translate_message(error))
         return see_other(PATH, done="saved")
 
-    yield admin.form_route(f"{PATH}/close-company", close_company, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/erase", erase_guest, Permission.SETTINGS_WRITE)
-    yield admin.page_route(PATH, show_guest_settings, Permission.SETTINGS_READ)
-    yield admin.form_route(PATH, save_limits, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/block", block_buyer, Permission.SETTINGS_WRITE)
+    yield admin.form_route(f"{PATH}/close-company", close_company, CloseCompany)
+    yield admin.form_route(f"{PATH}/erase", erase_guest, EraseGuestData)
+    yield admin.page_route(PATH, show_guest_settings, GetGuestSettings)
+    yield admin.form_route(PATH, save_limits, SetGuestLimits)
+    yield admin.form_route(f"{PATH}/block", block_buyer, BlockBuyer)
 
 
 def _parse_number(text: str) -> int:

@@ -12,7 +12,6 @@ from typing import IO
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.core import own_records
@@ -71,13 +70,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         digest, key = await uploader.store_form_file(request), form.get("sku", "")
         if digest is None:
             raise InvalidInputError("Choose a file first.")
-        storefronts = (await admin.node.execute(ListStorefronts())).storefronts
+        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
         storefront = next((candidate for candidate in storefronts if candidate.key == key), None)
         if storefront is None:
             raise NotFoundError("Storefront not found.")
-        await admin.node.execute(SetStorefront(storefront.name, key, logo=digest))
+        await admin.execute(request, SetStorefront(storefront.name, key, logo=digest))
         return see_other(f"/admin/storefronts/{key}", done="saved")
 
-    yield admin.form_route(
-        "/admin/storefronts/logo", upload_logo, Permission.PRODUCTS_WRITE, max_bytes=MAX_UPLOAD_BYTES
-    )
+    yield admin.form_route("/admin/storefronts/logo", upload_logo, SetStorefront, max_bytes=MAX_UPLOAD_BYTES)

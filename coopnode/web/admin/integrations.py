@@ -10,8 +10,8 @@ from typing import Any
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.integrations.rpc_schemas import (
@@ -46,23 +46,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _create_token_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_tokens(request: web.Request, **values: Any) -> web.StreamResponse:
         """List the API tokens, with a form to create one."""
-        values["tokens"] = (await admin.node.execute(ListApiTokens())).tokens
+        values["tokens"] = (await admin.execute(request, ListApiTokens())).tokens
         return await _render(admin, request, "admin/tokens.html", values)
 
     async def add_token(request: web.Request, form: Form) -> web.StreamResponse:
         """Create an API token and show it."""
         try:
             days = _parse_days(form.get("expires_days", ""))
-            issued = await admin.node.execute(
-                AddApiToken(form.get("name", ""), form.get("scopes", "").split(), expires_days=days)
+            issued = await admin.execute(
+                request, AddApiToken(form.get("name", ""), form.get("scopes", "").split(), expires_days=days)
             )
         except NodeError as error:
             return await show_tokens(request, form=form, errors=FormErrors({error.field: error.message}))
         return await show_tokens(request, issued=issued)
 
-    async def revoke_token(_: web.Request, form: Form) -> web.StreamResponse:
+    async def revoke_token(request: web.Request, form: Form) -> web.StreamResponse:
         """Revoke an API token."""
-        await admin.node.execute(RevokeApiToken(form.get("name", "")))
+        await admin.execute(request, RevokeApiToken(form.get("name", "")))
         return see_other(TOKENS_PATH, done="gone")
 
     yield admin.page_route(TOKENS_PATH, show_tokens, _PERMISSION)
@@ -73,13 +73,13 @@ def _create_token_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _create_webhook_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_webhooks(request: web.Request, **values: Any) -> web.StreamResponse:
         """List the webhooks and their latest deliveries, with a form to add one or to change the one in `edit`."""
-        listed, only_failed = await admin.node.execute(ListWebhooks()), "failed" in request.query
+        listed, only_failed = await admin.execute(request, ListWebhooks()), "failed" in request.query
         if name := request.query.get("edit"):
             edited = next((endpoint for endpoint in listed.endpoints if endpoint.name == name), None)
             if edited is None:
                 raise NotFoundError("Page not found.")
             values["form"] = {"edit": "1", "name": name, "url": edited.url, "events": "\n".join(edited.events)}
-        log = await admin.node.execute(ListWebhookDeliveries(only_failed=only_failed))
+        log = await admin.execute(request, ListWebhookDeliveries(only_failed=only_failed))
         values |= {"listed": listed, "deliveries": log.deliveries, "only_failed": only_failed}
         return await _render(admin, request, "admin/webhooks.html", {"form": {"events": "order.*"}} | values)
 
@@ -89,7 +89,7 @@ def _create_webhook_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         async def submit(request: web.Request, form: Form) -> web.StreamResponse:
             """Add or change a webhook, or queue deliveries to it."""
             try:
-                result = await admin.node.execute(parse(form))
+                result = await admin.execute(request, parse(form))
             except NodeError as error:
                 entered = {} if action else {"form": form}  # the other actions are buttons without fields
                 return await show_webhooks(request, errors=FormErrors({error.field: error.message}), **entered)

@@ -8,10 +8,10 @@ from contextlib import suppress
 from aiohttp import web
 from yarl import URL
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
 from coopnode.inventory.operations import get_inventory_item
@@ -36,7 +36,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List the products. Query parameters: `q`, `status`, `stock`, `category`, `sort`, `page`."""
         query = {name: request.query.get(name, "") for name in ("status", "stock", "category", "sort")}
         query["q"], page = catalog.parse_search_text(request).strip(), lists.parse_page(request)
-        inventory = await admin.node.execute(
+        inventory = await admin.execute(
+            request,
             ListInventory(
                 limit=lists.PAGE_SIZE,
                 offset=(page - 1) * lists.PAGE_SIZE,
@@ -45,7 +46,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 stock=query["stock"],
                 category=query["category"],
                 sort=query["sort"] or "title",
-            )
+            ),
         )
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
@@ -62,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def set_quantity(request: web.Request, form: Form) -> web.StreamResponse:
         """Set a listing's stock quantity. Returns JSON to scripts and a redirect to forms."""
-        await admin.node.execute(SetStock(form.get("sku", ""), parse_stock_quantity(form.get("quantity", ""))))
+        await admin.execute(request, SetStock(form.get("sku", ""), parse_stock_quantity(form.get("quantity", ""))))
         if "application/json" in request.headers.get("Accept", ""):
             return web.json_response({"saved": True})
         return lists.return_to_list(INVENTORY_PATH, form, "saved")
@@ -77,7 +78,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 update = parse_request(UpdateProducts, {"skus": skus, "action": kind, "value": form.get("value", "")})
                 failures = [
                     {"name": failure.title or failure.sku, "url": _get_url(failure.sku), "reason": failure.reason}
-                    for failure in (await admin.node.execute(update)).failures
+                    for failure in (await admin.execute(request, update)).failures
                 ]
                 if not failures:
                     done = "products_deleted" if action == "delete" else "products_updated"
@@ -106,11 +107,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/products_bulk.html", build, status=400 if errors else 200)
 
-    yield admin.page_route(INVENTORY_PATH, list_inventory, Permission.PRODUCTS_READ)
-    yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity, Permission.STOCK_WRITE)
+    yield admin.page_route(INVENTORY_PATH, list_inventory, ListInventory)
+    yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity, SetStock)
     yield admin.form_route(f"{INVENTORY_PATH}/bulk/set_stock", update_products, Permission.STOCK_WRITE)
     for name in ("publish", "unpublish", "delete", "set_price", "set_category"):
-        yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, Permission.PRODUCTS_WRITE)
+        yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, UpdateProducts)
 
 
 def list_categories(tx: Transaction) -> list[str]:

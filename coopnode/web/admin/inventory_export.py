@@ -9,7 +9,6 @@ from pathlib import Path
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
 from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.rpc_schemas import ExportInventory
@@ -22,7 +21,6 @@ _CHUNK_BYTES = 256 * 1024
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the inventory export route."""
-    node = admin.node
 
     async def export_inventory(request: web.Request) -> web.StreamResponse:
         """Download all of the member's listings in the given `format`."""
@@ -31,7 +29,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             raise InvalidInputError("Unknown format. Available formats: {formats}.", formats=", ".join(FORMATS))
         with tempfile.TemporaryDirectory() as temp_dir:
             file = Path(temp_dir) / f"stock{export_format.extension}"
-            await node.execute(ExportInventory(str(file), export_format.name))
+            await admin.execute(request, ExportInventory(str(file), export_format.name))
             response = web.StreamResponse(
                 headers={
                     "Content-Type": f"{export_format.media_type}; charset=utf-8",
@@ -46,4 +44,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     await response.write(chunk)
         return response
 
-    yield admin.page_route("/admin/stock/export", export_inventory, Permission.PRODUCTS_READ)
+    yield admin.page_route("/admin/stock/export", export_inventory, ExportInventory)

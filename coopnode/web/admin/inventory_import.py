@@ -15,10 +15,10 @@ from typing import TypeVar
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import Message, translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers import column_mapping, runner
@@ -63,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {})
 
     async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
-        fields = {"fields": column_mapping.FIELD_LABELS, "last_import": await node.execute(GetLastImport())}
+        fields = {"fields": column_mapping.FIELD_LABELS, "last_import": await admin.execute(request, GetLastImport())}
         return await admin.render_page(
             request, "admin/inventory_import.html", lambda *_: _DEFAULT_CONTEXT | fields | values, status=status
         )
@@ -117,7 +117,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         values: Json = {"file": file.name, "options": options}
         try:
-            outcome = await run_locked(lambda execute: runner.run_import(execute, data_dir, file, options, confirm))
+            outcome = await run_locked(
+                request, lambda execute: runner.run_import(execute, data_dir, file, options, confirm)
+            )
         except UnknownColumnsError:
             return await render(request, values | await asyncio.to_thread(_get_column_mapping, admin, file))
         except (NodeError, UnreadableFileError) as error:
@@ -135,17 +137,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         shown_ms = form.get("imported_at_ms", "")
         imported_at_ms = int(shown_ms) if shown_ms.isdecimal() and len(shown_ms) < 16 else 0
         try:
-            await run_locked(lambda execute: runner.undo_import(execute, imported_at_ms))
+            await run_locked(request, lambda execute: runner.undo_import(execute, imported_at_ms))
         except NodeError as error:
             return await render(request, {"error_message": translate_message(error)}, 409)
         return await render(request, {"undone": True})
 
-    async def run_locked(work: Callable[[runner.RpcExecutor], T]) -> T:
+    async def run_locked(request: web.Request, work: Callable[[runner.RpcExecutor], T]) -> T:
         """Run `work` in a thread with the import lock, which it keeps to the end even if the request is canceled."""
         loop = asyncio.get_running_loop()
 
-        def execute(request: RpcRequest[ResultT]) -> ResultT:
-            return asyncio.run_coroutine_threadsafe(node.execute(request), loop).result()
+        def execute(operation: RpcRequest[ResultT]) -> ResultT:
+            return asyncio.run_coroutine_threadsafe(admin.execute(request, operation), loop).result()
 
         def run() -> T:
             with import_pipeline.acquire_import_lock(node.context.data_dir):
@@ -153,7 +155,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await asyncio.to_thread(run)
 
-    yield admin.page_route("/admin/stock/import", show_upload_form, Permission.PRODUCTS_WRITE)
+    yield admin.page_route("/admin/stock/import", show_upload_form, GetLastImport)
     yield admin.upload_route("/admin/stock/import", upload_file, Permission.PRODUCTS_WRITE)
     yield admin.form_route("/admin/stock/import/continue", continue_import, Permission.PRODUCTS_WRITE)
     yield admin.form_route("/admin/stock/import/undo", undo_import, Permission.PRODUCTS_WRITE)

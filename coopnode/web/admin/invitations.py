@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from aiohttp import web
 from markupsafe import Markup
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.qr import render_qr_svg
@@ -47,13 +46,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         urls = await _get_endpoints(node, request)
         if joining.is_waiting(node.context):
             return see_other(joining.PATH)
-        invitations = (await node.execute(ListInvitations(urls))).invitations
+        invitations = (await admin.execute(request, ListInvitations(urls))).invitations
         site = node.context.config.public_url or str(request.url.origin())
         page: Json = {
             "form": form,
             "errors": errors,
             "warning": await _get_warning(node, urls),
-            "applications": await node.execute(ListApplications()),
+            "applications": await admin.execute(request, ListApplications()),
             "criteria": get_criteria(node.context.require_membership().roster.policy),
             "invitations": invitations,
             "links": {entry.id: f"{site}/join#{entry.invitation}" for entry in invitations},
@@ -69,24 +68,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         errors = FormErrors()
         with errors.catch():
             uses, days = _parse_count(form, "uses", MAX_USES), _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
-            await node.execute(CreateInvitation(uses, days, await _get_endpoints(node, request)))
+            await admin.execute(request, CreateInvitation(uses, days, await _get_endpoints(node, request)))
         return await render(request, form, errors) if errors else see_other(PATH)
 
-    async def revoke_invitation(_request: web.Request, form: Form) -> web.StreamResponse:
+    async def revoke_invitation(request: web.Request, form: Form) -> web.StreamResponse:
         """Revoke an invitation."""
-        await node.execute(RevokeInvitation(form.get("id", "")))
+        await admin.execute(request, RevokeInvitation(form.get("id", "")))
         return see_other(PATH, done="invitation_revoked")
 
-    async def attest_applicant(_request: web.Request, form: Form) -> web.StreamResponse:
+    async def attest_applicant(request: web.Request, form: Form) -> web.StreamResponse:
         """Confirm publicly, for a year, that an applicant meets a membership criterion."""
         until_ms = node.context.env.now_ms() + 365 * DAY_MS
-        await node.execute(AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms))
+        await admin.execute(request, AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms))
         return see_other(PATH, done="awaiting_block")
 
-    yield admin.form_route(f"{PATH}/attest", attest_applicant, Permission.GOVERNANCE_VOTE)
-    yield admin.page_route(PATH, show_invitations, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(PATH, create_invitation, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PATH}/revoke", revoke_invitation, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PATH}/attest", attest_applicant, AttestMember)
+    yield admin.page_route(PATH, show_invitations, ListInvitations)
+    yield admin.form_route(PATH, create_invitation, CreateInvitation)
+    yield admin.form_route(f"{PATH}/revoke", revoke_invitation, RevokeInvitation)
 
 
 async def _get_endpoints(node: NodeRuntime, request: web.Request) -> list[str]:

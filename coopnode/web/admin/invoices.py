@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import _, translate_message
 from coopnode.common.money import parse_tax_rate_input
+from coopnode.common.permissions import Permission
 from coopnode.common.regions import list_countries
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
@@ -52,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        settings = await admin.node.execute(GetInvoiceSettings())
+        settings = await admin.execute(request, GetInvoiceSettings())
         fields = (
             asdict(settings)
             if form is None
@@ -65,19 +65,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def save_settings(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the invoice settings."""
-        stored = await admin.node.execute(GetInvoiceSettings())
-        if any(form.get(name, "").strip() != getattr(stored, name) for name in BANK_FIELDS):
-            admin.require(request, Permission.BANK_DETAILS_WRITE)
-            admin.require_fresh(request)
+        stored = await admin.execute(request, GetInvoiceSettings())
         days = form.get("payment_days", "").strip() or "0"
         if not (days.isascii() and days.isdigit() and len(days) <= MAX_DAYS_DIGITS):
             return await render(request, form, _("Enter the number of days as a whole number."), 400)
         settings: Json = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
         settings |= {"payment_days": int(days)} | {name: name in form for name in CHECKBOX_FIELDS}
+        settings |= {name: None for name in BANK_FIELDS if settings[name].strip() == getattr(stored, name)}
         if years := form.get("retention_years", "").strip():
             settings["retention_years"] = int(years) if years.isdecimal() and len(years) <= MAX_DAYS_DIGITS else 0
         try:
-            await admin.node.execute(parse_request(SetInvoiceSettings, settings))
+            await admin.execute(request, parse_request(SetInvoiceSettings, settings))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="saved")
@@ -101,13 +99,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def void_invoice(request: web.Request, _: Form) -> web.StreamResponse:
         """Void an invoice so that it can be reissued."""
         order = request.match_info["order"]
-        await admin.node.execute(VoidInvoice(order, request.match_info["number"]))
+        await admin.execute(request, VoidInvoice(order, request.match_info["number"]))
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="order_updated")
 
     yield from _create_invoice_form_routes(admin)
-    yield admin.page_route(PATH, show_settings, Permission.INVOICES_READ)
-    yield admin.form_route(PATH, save_settings, Permission.INVOICES_WRITE)
-    yield admin.form_route("/admin/orders/{order}/invoice/{number}/void", void_invoice, Permission.INVOICES_WRITE)
+    yield admin.page_route(PATH, show_settings, GetInvoiceSettings)
+    yield admin.form_route(PATH, save_settings, SetInvoiceSettings)
+    yield admin.form_route("/admin/orders/{order}/invoice/{number}/void", void_invoice, VoidInvoice)
     yield admin.page_route("/admin/orders/{order}/{kind:order|confirmation}", show_document, Permission.ORDERS_READ)
     yield admin.page_route(
         "/admin/orders/{order}/{kind:packing-slip|invoice|credit-note}/{number}", show_document, Permission.ORDERS_READ
@@ -121,7 +119,7 @@ def _create_invoice_form_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
         order = request.match_info["order"]
-        check = await admin.node.execute(CheckInvoice(order))
+        check = await admin.execute(request, CheckInvoice(order))
         known = {f"billing_{name}": value for name, value in asdict(check.billing.address).items()}
         values = {
             "check": check,
@@ -141,15 +139,15 @@ def _create_invoice_form_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         }
         try:
             billing = {"address": address, "vat_id": form.get("vat_id", "")}
-            await admin.node.execute(
-                parse_request(IssueInvoice, {"order": order, "billing": billing, "taxes": _parse_taxes(form)})
+            await admin.execute(
+                request, parse_request(IssueInvoice, {"order": order, "billing": billing, "taxes": _parse_taxes(form)})
             )
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="order_updated")
 
-    yield admin.page_route("/admin/orders/{order}/new-invoice", show_form, Permission.INVOICES_READ)
-    yield admin.form_route("/admin/orders/{order}/new-invoice", issue_invoice, Permission.INVOICES_WRITE)
+    yield admin.page_route("/admin/orders/{order}/new-invoice", show_form, CheckInvoice)
+    yield admin.form_route("/admin/orders/{order}/new-invoice", issue_invoice, IssueInvoice)
 
 
 def _parse_taxes(form: Form) -> list[Json]:

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.node.rpc_schemas import DiscardJobs, ListFailedJobs, RetryJobs
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -19,20 +18,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_jobs(request: web.Request) -> web.StreamResponse:
         """List the failed jobs with their cause and origin."""
-        listed = await admin.node.execute(ListFailedJobs())
+        listed = await admin.execute(request, ListFailedJobs())
         return await admin.render_page(request, "admin/jobs.html", lambda *_: {"listed": listed})
 
-    async def retry_jobs(_: web.Request, form: Form) -> web.StreamResponse:
+    async def retry_jobs(request: web.Request, form: Form) -> web.StreamResponse:
         """Retry a failed job, or all of one kind."""
-        await admin.node.execute(RetryJobs(form.get("job", "")))
+        await admin.execute(request, RetryJobs(form.get("job", "")))
         return see_other(PATH, done="job_queued")
 
-    async def discard_jobs(_: web.Request, form: Form) -> web.StreamResponse:
+    async def discard_jobs(request: web.Request, form: Form) -> web.StreamResponse:
         """Discard a failed job, or all of one kind."""
-        await admin.node.execute(DiscardJobs(form.get("job", "")))
+        await admin.execute(request, DiscardJobs(form.get("job", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_jobs, Permission.SETTINGS_READ)
-    yield admin.form_route(f"{PATH}/retry", retry_jobs, Permission.SETTINGS_WRITE)
+    yield admin.page_route(PATH, show_jobs, ListFailedJobs)
+    yield admin.form_route(f"{PATH}/retry", retry_jobs, RetryJobs)
     # Only for owners, because a job can be their notice of changed credentials.
-    yield admin.form_route(f"{PATH}/discard", discard_jobs, Permission.SECURITY_WRITE)
+    yield admin.form_route(f"{PATH}/discard", discard_jobs, DiscardJobs)

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from typing import Any
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.permissions import Permission
 from coopnode.common.qr import read_qr_code
+from coopnode.common.rpc import RpcRequest
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
-from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreateCoop, JoinCoop
 from coopnode.p2p import join
 from coopnode.protocol.governance import parameters
@@ -113,12 +114,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch():
                 command = await parse_coop_form(request, form)
                 with errors.catch(get_main_field(command)):
-                    if isinstance(command, CreateCoop):
-                        await node.execute(command)
-                    else:
+                    if isinstance(command, JoinCoop):
                         await join.check_invitation(node.context, command.invitation)
-                        await founding.join_coop(node.context, command)
-                        await node.start_coop_services()
+                    operation: RpcRequest[Any] = command
+                    await admin.execute(request, operation)
         return await render(request, form, errors) if errors else see_other(PATH)
 
     yield admin.page_route(PATH, show_joining, Permission.ADMIN_ACCESS)

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.permissions import Permission
 from coopnode.core import keystore
 from coopnode.governance.members.rpc_schemas import GetKey, GetRecoverySheet, RotateKey, SetKeyPassphrase
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -30,7 +30,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, errors: FormErrors, new_recovery_key: str = "") -> web.StreamResponse:
         values = {
-            "key": await node.execute(GetKey()),
+            "key": await admin.execute(request, GetKey()),
             "is_encrypted": await asyncio.to_thread(keystore.is_encrypted, node.context.data_dir.keys),
             "new_recovery_key": new_recovery_key,
             "errors": errors,
@@ -42,7 +42,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         errors, recovery_key = FormErrors(), form.get("recovery_key", "").strip() or None
         new_key = ""
         with errors.catch():
-            new_key = (await node.execute(RotateKey(recovery_key, form.get("passphrase") or None))).recovery_key or ""
+            new_key = (
+                await admin.execute(request, RotateKey(recovery_key, form.get("passphrase") or None))
+            ).recovery_key or ""
         return await render(request, errors, new_key) if errors or new_key else see_other(PATH, done="key_rotated")
 
     async def set_passphrase(request: web.Request, form: Form) -> web.StreamResponse:
@@ -51,7 +53,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         with errors.catch():
             if new is not None and (not new or new != form.get("repeated")):
                 raise InvalidInputError("Enter the same new passphrase twice.").for_field("repeated")
-            await node.execute(SetKeyPassphrase(form.get("passphrase") or None, new))
+            await admin.execute(request, SetKeyPassphrase(form.get("passphrase") or None, new))
         return await render(request, errors) if errors else see_other(PATH, done="key_file_changed")
 
     async def download_recovery_sheet(request: web.Request, form: Form) -> web.StreamResponse:
@@ -60,13 +62,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         errors = FormErrors()
         with errors.catch("sheet_key"):
-            sheet = await node.execute(GetRecoverySheet(form.get("sheet_key", "").strip()))
+            sheet = await admin.execute(request, GetRecoverySheet(form.get("sheet_key", "").strip()))
         if errors:
             return await render(request, errors)
         today = f"{datetime.fromtimestamp(node.context.env.now_ms() // 1_000, UTC):%Y-%m-%d}"
         return download_response(render_recovery_sheet(sheet, today), "recovery-sheet.html", "text/html")
 
-    yield admin.page_route(PATH, show_keys, Permission.SECURITY_WRITE)
-    yield admin.form_route(f"{PATH}/rotate", rotate_key, Permission.SECURITY_WRITE, fresh=True)
-    yield admin.form_route(f"{PATH}/passphrase", set_passphrase, Permission.SECURITY_WRITE, fresh=True)
+    yield admin.page_route(PATH, show_keys, GetKey)
+    yield admin.form_route(f"{PATH}/rotate", rotate_key, RotateKey)
+    yield admin.form_route(f"{PATH}/passphrase", set_passphrase, SetKeyPassphrase)
     yield admin.form_route(f"{PATH}/recovery-sheet", download_recovery_sheet, Permission.SECURITY_WRITE)

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.i18n import LANGUAGES, get_locale
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.sales.legal.operations import DISCLAIMER, MAX_TEXT_BYTES
@@ -28,11 +27,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show one text in one language or, with `template`, a draft for it."""
         form = {name: request.query.get(name, "") for name in ("kind", "language")}
         if "template" in request.query:
-            form["text"] = (await admin.node.execute(GetLegalTemplate(form["kind"], form["language"]))).text
+            form["text"] = (await admin.execute(request, GetLegalTemplate(form["kind"], form["language"]))).text
         return await render(request, form, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        result = await admin.node.execute(ListLegalTexts())
+        result = await admin.execute(request, ListLegalTexts())
         texts = {(text.kind, text.language): text.text for text in result.texts}
         kind = form["kind"] if form.get("kind") in HEADINGS else LegalTextKind.IMPRINT
         language = form.get("language", "")[:3].lower() or get_locale()
@@ -53,10 +52,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Publish a legal text, or remove it if it is empty."""
         kind, language, errors = form.get("kind", ""), form.get("language", ""), FormErrors()
         with errors.catch("text"):
-            await admin.node.execute(SetLegalText(kind, language, form.get("text", "")))
+            await admin.execute(request, SetLegalText(kind, language, form.get("text", "")))
         if errors:
             return await render(request, form, errors)
         return see_other(PATH, done="saved", kind=kind, language=language)
 
-    yield admin.page_route(PATH, show_editor, Permission.SETTINGS_READ)
-    yield admin.form_route(PATH, save_text, Permission.SETTINGS_WRITE, max_bytes=MAX_FORM_BYTES)
+    yield admin.page_route(PATH, show_editor, GetLegalTemplate)
+    yield admin.form_route(PATH, save_text, SetLegalText, max_bytes=MAX_FORM_BYTES)

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.badges import format_criterion
 from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
@@ -38,8 +37,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if node.context.membership is None:
             return see_other("/admin")
         state, own_id = node.context.membership.roster, node.context.member_id.hex()
-        roster = {entry.member: entry for entry in (await node.execute(GetRoster())).members}
-        applications = (await node.execute(ListApplications())).applications
+        roster = {entry.member: entry for entry in (await admin.execute(request, GetRoster())).members}
+        applications = (await admin.execute(request, ListApplications())).applications
         others = (roster[member_id.hex()] for member_id in state.current if member_id.hex() != own_id)
         values = {
             "own": roster.get(own_id),
@@ -76,14 +75,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         with errors.catch():
             duration_ms = parse_duration(form.get("duration", ""))
             until_ms = node.context.env.now_ms() + duration_ms if duration_ms else 0
-            await node.execute(
-                AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms, form.get("evidence", ""))
+            await admin.execute(
+                request,
+                AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms, form.get("evidence", "")),
             )
         return await render(request, form, errors) if errors else see_other(PATH, done="awaiting_block")
 
-    async def reactivate_membership(_request: web.Request, _: Form) -> web.StreamResponse:
+    async def reactivate_membership(request: web.Request, _: Form) -> web.StreamResponse:
         """Restore the voting rights of a dormant member."""
-        await node.execute(ReactivateMembership())
+        await admin.execute(request, ReactivateMembership())
         return see_other(PATH, done="awaiting_block")
 
     async def leave_coop(request: web.Request, form: Form) -> web.StreamResponse:
@@ -92,10 +92,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         with errors.catch():
             if clean_name(form.get("confirmation", "")).casefold() != clean_name(name).casefold():
                 raise InvalidInputError("Type '{name}' to confirm.", name=name).for_field("confirmation")
-            await node.execute(LeaveCoop(form.get("reason", "").strip()))
+            await admin.execute(request, LeaveCoop(form.get("reason", "").strip()))
         return await render(request, form, errors) if errors else see_other(PATH, done="awaiting_block")
 
-    yield admin.page_route(PATH, show_membership, Permission.GOVERNANCE_READ)
-    yield admin.form_route(f"{PATH}/attest", attest_member, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PATH}/reactivate", reactivate_membership, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PATH}/leave", leave_coop, Permission.SECURITY_WRITE, fresh=True)
+    yield admin.page_route(PATH, show_membership, GetRoster)
+    yield admin.form_route(f"{PATH}/attest", attest_member, AttestMember)
+    yield admin.form_route(f"{PATH}/reactivate", reactivate_membership, ReactivateMembership)
+    yield admin.form_route(f"{PATH}/leave", leave_coop, LeaveCoop)

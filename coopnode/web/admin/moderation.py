@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.moderation import decisions, reports
 from coopnode.moderation.rpc_schemas import (
@@ -59,7 +59,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_log(request: web.Request) -> web.StreamResponse:
         """Show the holds, and what each member hides on their site."""
         page = parse_int_param(request, "page", 1, 1, 1_000_000)
-        log = await node.execute(GetModerationLog())
+        log = await admin.execute(request, GetModerationLog())
         values = {"log": log, "page": page, "page_size": PAGE_SIZE}
         return await admin.render_page(request, "admin/moderation_log.html", lambda *_unused: values)
 
@@ -84,14 +84,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def hide_target(request: web.Request, form: Form) -> web.StreamResponse:
         """Hide `member` or their listing `sku` on this site."""
         try:
-            result = await node.execute(HideTarget(form.get("member", ""), form.get("reason", ""), form.get("sku", "")))
+            result = await admin.execute(
+                request, HideTarget(form.get("member", ""), form.get("reason", ""), form.get("sku", ""))
+            )
         except NodeError as error:
             return await render_form(request, form, error)
         return see_other(f"{PATH}/log", done="hidden" if result.is_published else "hidden_unpublished")
 
     async def unhide_target(request: web.Request, form: Form) -> web.StreamResponse:
         """Show `member` or their listing `sku` again."""
-        await node.execute(UnhideTarget(form.get("member", ""), form.get("sku", "")))
+        await admin.execute(request, UnhideTarget(form.get("member", ""), form.get("sku", "")))
         return see_other(f"{PATH}/log", done="unhidden")
 
     async def propose_hold(request: web.Request, form: Form) -> web.StreamResponse:
@@ -99,7 +101,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         days = next((choice for choice in HOLD_DAYS if str(choice) == form.get("days")), 0)
         member, reason, sku = (form.get(name, "") for name in ("member", "reason", "sku"))
         try:
-            proposal = await node.execute(ProposeHold(member, reason, days * DAY_MS, sku, "interim" in form))
+            proposal = await admin.execute(request, ProposeHold(member, reason, days * DAY_MS, sku, "interim" in form))
         except NodeError as error:
             return await render_form(request, form, error)
         return see_other(f"/votes/{proposal.id}", done="proposed")
@@ -107,15 +109,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def dismiss_report(request: web.Request, form: Form) -> web.StreamResponse:
         """Close `report` without hiding anything."""
         try:
-            await node.execute(DismissReport(form.get("report", ""), form.get("reason", "")))
+            await admin.execute(request, DismissReport(form.get("report", ""), form.get("reason", "")))
         except NodeError as error:
             return await render_queue(request, form, error)
         return see_other(PATH, done="report_dismissed")
 
-    yield admin.page_route(PATH, show_queue, Permission.MODERATION_READ)
-    yield admin.page_route(f"{PATH}/log", show_log, Permission.MODERATION_READ)
+    yield admin.page_route(PATH, show_queue, ListReports)
+    yield admin.page_route(f"{PATH}/log", show_log, GetModerationLog)
     yield admin.page_route(f"{PATH}/new", show_form, Permission.MODERATION_WRITE)
-    yield admin.form_route(f"{PATH}/hide", hide_target, Permission.MODERATION_WRITE)
-    yield admin.form_route(f"{PATH}/unhide", unhide_target, Permission.MODERATION_WRITE)
-    yield admin.form_route(f"{PATH}/dismiss", dismiss_report, Permission.MODERATION_WRITE)
-    yield admin.form_route(f"{PATH}/hold", propose_hold, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PATH}/hide", hide_target, HideTarget)
+    yield admin.form_route(f"{PATH}/unhide", unhide_target, UnhideTarget)
+    yield admin.form_route(f"{PATH}/dismiss", dismiss_report, DismissReport)
+    yield admin.form_route(f"{PATH}/hold", propose_hold, ProposeHold)

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import SETTINGS
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.permissions import Permission
 from coopnode.node.connectivity.address_test import is_publicly_reachable
 from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.runtime import NodeRuntime

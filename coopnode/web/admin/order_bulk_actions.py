@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
@@ -39,10 +39,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         for order_id in selection:
             name = order_id[:8]
             try:
-                order = await admin.node.execute(GetOrder(order_id, OrderSide.SELLER))
+                order = await admin.execute(request, GetOrder(order_id, OrderSide.SELLER))
                 name = _name_order(order.number, order.customer.name or order.member_name)
                 check(order)
-                await admin.node.execute(SubmitOrderAction(order.id, action, {}, OrderSide.SELLER, order.version))
+                await admin.execute(request, SubmitOrderAction(order.id, action, {}, OrderSide.SELLER, order.version))
             except NodeError as error:
                 reason = descriptions.describe_action_error(error.code) or translate_message(error)
                 failures.append({"name": name, "url": f"{LIST_PATH}/{order_id}?side=seller", "reason": reason})
@@ -82,7 +82,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/orders_print.html", build)
 
-    yield admin.form_route(f"{PATH}/accept", accept, Permission.ORDERS_WRITE)
+    yield admin.form_route(f"{PATH}/accept", accept, SubmitOrderAction)
     yield admin.form_route(f"{PATH}/ship", ship, Permission.SHIPMENTS_WRITE)
     yield admin.form_route(f"{PATH}/print", open_print_view, Permission.ORDERS_READ)
     yield admin.page_route(f"{PATH}/print", show_print_view, Permission.ORDERS_READ)

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
-from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.web.admin.auth import AdminAuth, Form
 
@@ -31,24 +30,6 @@ TEXT_FIELDS = (
     "delivery_date",
 )
 NUMBER_FIELDS = ("shipment", "shipping_method", "payment_method")
-_SELLER_PERMISSIONS: dict[str, Permission] = {
-    OrderEventKind.QUOTE: Permission.CUSTOMER_PRICES_WRITE,
-    OrderEventKind.SHIPMENT: Permission.SHIPMENTS_WRITE,
-    OrderEventKind.RECEIVE_RETURN: Permission.SHIPMENTS_WRITE,
-    OrderEventKind.INVOICE: Permission.INVOICES_WRITE,
-    OrderEventKind.CREDIT_NOTE: Permission.INVOICES_WRITE,
-    OrderEventKind.REFUND: Permission.PAYMENTS_WRITE,
-    OrderEventKind.CONFIRM_PAYMENT: Permission.PAYMENTS_WRITE,
-    OrderEventKind.PAYMENT_REMINDER: Permission.PAYMENTS_WRITE,
-    OrderEventKind.PAYMENT_LINK: Permission.BANK_DETAILS_WRITE,
-}
-
-
-def get_required_permission(side: str, action: str) -> Permission:
-    """Return the permission for adding an event to an order in which the member is on *side*."""
-    if side != OrderSide.SELLER:
-        return Permission.PURCHASING_WRITE
-    return _SELLER_PERMISSIONS.get(action, Permission.ORDERS_WRITE)
 
 
 def require_read_access(admin: AdminAuth, request: web.Request, side: str) -> None:

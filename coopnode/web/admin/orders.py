@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import replace
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices.rpc_schemas import INCOMPLETE_INVOICE
@@ -52,8 +52,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         filters, page = await _parse_filters(admin, request), lists.parse_page(request)
         query = {name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort")}
         values = {
-            "order_list": await admin.node.execute(
-                replace(filters, limit=lists.PAGE_SIZE, offset=(page - 1) * lists.PAGE_SIZE)
+            "order_list": await admin.execute(
+                request, replace(filters, limit=lists.PAGE_SIZE, offset=(page - 1) * lists.PAGE_SIZE)
             ),
             "form": query | {"q": filters.query},
             "page": page,
@@ -65,16 +65,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show an order and mark it as read. `reply` prefills the message with a saved reply."""
         order, side = request.match_info["order"], _get_side(request)
         response = await render_order(request, {}, "")
-        await admin.node.execute(MarkOrderRead(order, side))
+        await admin.execute(request, MarkOrderRead(order, side))
         return response
 
     async def render_order(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
         side = form.get("side") or _get_side(request)
-        order = await admin.node.execute(GetOrder(request.match_info["order"], side))
+        order = await admin.execute(request, GetOrder(request.match_info["order"], side))
         order_forms.require_read_access(admin, request, order.side)
-        replies = (await admin.node.execute(ListSavedReplies())).replies
+        replies = (await admin.execute(request, ListSavedReplies())).replies
         selected = next((reply.text for reply in replies if reply.name == request.query.get("reply")), "")
         method = order.shipping_method
         values = {
@@ -83,7 +83,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "permitted": {
                 kind.value
                 for kind in OrderEventKind
-                if admin.can(request, order_forms.get_required_permission(order.side, kind))
+                if admin.can(request, *SubmitOrderAction(order.id, kind, side=order.side).list_permissions())
             },
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
@@ -95,17 +95,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
         """Add the event named by `action` to an order."""
         order = request.match_info["order"]
-        side = (await admin.node.execute(GetOrder(order, form.get("side", "")))).side
-        admin.require(request, order_forms.get_required_permission(side, form.get("action", "")))
-        if form.get("action") == OrderEventKind.PAYMENT_LINK:
-            admin.require_fresh(request)
+        side = (await admin.execute(request, GetOrder(order, form.get("side", "")))).side
         try:
             version = int(form["version"]) if form.get("version", "").isdecimal() else None
             data = order_forms.parse_event_data(form)
-            await admin.node.execute(
-                SubmitOrderAction(
-                    order, form.get("action", ""), data, form.get("side", ""), version, "keep_price" in form
-                )
+            await admin.execute(
+                request, SubmitOrderAction(order, form.get("action", ""), data, side, version, "keep_price" in form)
             )
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
@@ -121,7 +116,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             version = int(form["version"]) if form.get("version", "").isdecimal() else None
             amount_minor = order_forms.parse_event_data(form).get("amount_minor")
-            await admin.node.execute(RefundCardPayment(order, amount_minor, version))
+            await admin.execute(request, RefundCardPayment(order, amount_minor, version))
         except NodeError as error:
             return await render_order(request, form, translate_message(error), 400)
         return see_other(f"{PATH}/{order}", side=OrderSide.SELLER.value, done="refund_requested")
@@ -129,13 +124,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def erase_customer_data(request: web.Request, _: Form) -> web.StreamResponse:
         """Erase the buyer's personal data."""
         order = request.match_info["order"]
-        await admin.node.execute(EraseCustomerData(order))
+        await admin.execute(request, EraseCustomerData(order))
         return see_other(f"{PATH}/{order}", done="erased")
 
     async def show_pick_list(request: web.Request) -> web.StreamResponse:
         """Show the outstanding quantities of all accepted orders, by product."""
         day = request.query.get("date", "")
-        pick_list = await admin.node.execute(GetPickList(day))
+        pick_list = await admin.execute(request, GetPickList(day))
         return await admin.render_page(
             request, "admin/pick_list.html", lambda *_: {"pick_list": pick_list, "selected_date": day}
         )
@@ -158,7 +153,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             payment=filters.payment,
             created_since_ms=filters.created_since_ms,
         )
-        batch = await admin.node.execute(export)  # invalid filters must fail before streaming starts
+        batch = await admin.execute(request, export)  # invalid filters must fail before streaming starts
         response = web.StreamResponse(headers=headers)
         await response.prepare(request)
         while batch.csv:
@@ -166,7 +161,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             offset += batch.order_count
             if batch.order_count < EXPORT_BATCH_SIZE:
                 break
-            batch = await admin.node.execute(replace(export, offset=offset))
+            batch = await admin.execute(request, replace(export, offset=offset))
         return response
 
     async def show_replies(request: web.Request) -> web.StreamResponse:
@@ -176,7 +171,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_replies(
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        replies, name = (await admin.node.execute(ListSavedReplies())).replies, request.query.get("name", "")
+        replies, name = (await admin.execute(request, ListSavedReplies())).replies, request.query.get("name", "")
         selected = next((reply for reply in replies if reply.name == name), SavedReply("", ""))
         draft = SavedReply(form.get("name", selected.name), form.get("text", selected.text))
         values = {"replies": replies, "draft": draft, "error_message": error_message}
@@ -185,26 +180,28 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_reply(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a saved reply (a reusable message to buyers)."""
         try:
-            await admin.node.execute(SetSavedReply(form.get("name", ""), form.get("text", "").replace("\r\n", "\n")))
+            await admin.execute(
+                request, SetSavedReply(form.get("name", ""), form.get("text", "").replace("\r\n", "\n"))
+            )
         except NodeError as error:
             return await render_replies(request, form, translate_message(error), 400)
         return see_other(f"{PATH}/replies", done="reply_saved")
 
-    async def remove_reply(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_reply(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a saved reply (a reusable message to buyers)."""
-        await admin.node.execute(RemoveSavedReply(form.get("name", "")))
+        await admin.execute(request, RemoveSavedReply(form.get("name", "")))
         return see_other(f"{PATH}/replies", done="gone")
 
-    yield admin.page_route(PATH, list_orders, Permission.ORDERS_READ)
-    yield admin.page_route(f"{PATH}/pick-list", show_pick_list, Permission.ORDERS_READ)
-    yield admin.page_route(f"{PATH}/export", export_orders, Permission.INVOICES_READ)
-    yield admin.page_route(f"{PATH}/replies", show_replies, Permission.ORDERS_READ)
-    yield admin.form_route(f"{PATH}/replies", save_reply, Permission.ORDERS_WRITE)
-    yield admin.form_route(f"{PATH}/replies/remove", remove_reply, Permission.ORDERS_WRITE)
-    yield admin.page_route(f"{PATH}/{{order}}", show_order, Permission.ORDERS_READ)
+    yield admin.page_route(PATH, list_orders, ListOrders)
+    yield admin.page_route(f"{PATH}/pick-list", show_pick_list, GetPickList)
+    yield admin.page_route(f"{PATH}/export", export_orders, ExportOrders)
+    yield admin.page_route(f"{PATH}/replies", show_replies, ListSavedReplies)
+    yield admin.form_route(f"{PATH}/replies", save_reply, SetSavedReply)
+    yield admin.form_route(f"{PATH}/replies/remove", remove_reply, RemoveSavedReply)
+    yield admin.page_route(f"{PATH}/{{order}}", show_order, GetOrder)
     yield admin.form_route(f"{PATH}/{{order}}", post_order_event, Permission.ORDERS_READ)
-    yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment, Permission.PAYMENTS_WRITE)
-    yield admin.form_route(f"{PATH}/{{order}}/erase", erase_customer_data, Permission.SETTINGS_WRITE)
+    yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment, RefundCardPayment)
+    yield admin.form_route(f"{PATH}/{{order}}/erase", erase_customer_data, EraseCustomerData)
 
 
 def _get_side(request: web.Request) -> str:

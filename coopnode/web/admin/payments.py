@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.protocol.orders.events import PaymentKind
@@ -33,7 +32,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, None, "")
 
     async def render(request: web.Request, form: Form | None, error_message: str) -> web.StreamResponse:
-        listed = await admin.node.execute(ListPaymentMethods())
+        listed = await admin.execute(request, ListPaymentMethods())
         if form is None:
             new = PaymentMethodSettings(request.query.get("kind", PaymentKind.TRANSFER.value))
             selected = next(
@@ -55,19 +54,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_payment_method(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a payment method."""
         try:
-            await admin.node.execute(_parse_form(form))
+            await admin.execute(request, _parse_form(form))
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="saved")
 
-    async def remove_payment_method(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_payment_method(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a payment method."""
-        await admin.node.execute(RemovePaymentMethod(form.get("name", "")))
+        await admin.execute(request, RemovePaymentMethod(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_payment_methods, Permission.PAYMENTS_READ)
-    yield admin.form_route(PATH, save_payment_method, Permission.BANK_DETAILS_WRITE, fresh=True)
-    yield admin.form_route(f"{PATH}/remove", remove_payment_method, Permission.BANK_DETAILS_WRITE, fresh=True)
+    yield admin.page_route(PATH, show_payment_methods, ListPaymentMethods)
+    yield admin.form_route(PATH, save_payment_method, AddPaymentMethod)
+    yield admin.form_route(f"{PATH}/remove", remove_payment_method, RemovePaymentMethod)
 
 
 def _parse_form(form: Form) -> AddPaymentMethod:

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
@@ -26,7 +25,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_peers(request: web.Request) -> web.StreamResponse:
         """List the open connections and the undelivered messages."""
-        peers, outbox = await peer_status.list_peers(node), await node.execute(ListOutbox())
+        peers, outbox = await peer_status.list_peers(node), await admin.execute(request, ListOutbox())
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             publication = publication_status.get_publication_status(tx, node.context)
@@ -34,16 +33,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/peers.html", build)
 
-    async def force_publish(_request: web.Request, _: Form) -> web.StreamResponse:
+    async def force_publish(request: web.Request, _: Form) -> web.StreamResponse:
         """Publish pending changes without waiting for peers."""
-        await node.execute(ForcePublish())
+        await admin.execute(request, ForcePublish())
         return see_other(PATH)
 
-    async def take_over_publishing(_request: web.Request, _: Form) -> web.StreamResponse:
+    async def take_over_publishing(request: web.Request, _: Form) -> web.StreamResponse:
         """Resume publishing here after two nodes used the member's keys."""
-        await node.execute(TakeOverPublishing())
+        await admin.execute(request, TakeOverPublishing())
         return see_other(PATH)
 
-    yield admin.page_route(PATH, show_peers, Permission.SETTINGS_READ)
-    yield admin.form_route(f"{PATH}/publish", force_publish, Permission.SECURITY_WRITE)
-    yield admin.form_route(f"{PATH}/take-over", take_over_publishing, Permission.SECURITY_WRITE)
+    yield admin.page_route(PATH, show_peers, ListOutbox)
+    yield admin.form_route(f"{PATH}/publish", force_publish, ForcePublish)
+    yield admin.form_route(f"{PATH}/take-over", take_over_publishing, TakeOverPublishing)

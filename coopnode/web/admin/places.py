@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.places.geonames import MAX_FILE_BYTES, read_postal_areas
 from coopnode.catalog.places.rpc_schemas import ImportPlaces, ListPlaces, RemovePlaces
 from coopnode.common.errors import InvalidInputError
@@ -28,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_places(request: web.Request, error_message: str = "") -> web.StreamResponse:
         """List the imported countries, with a form to import another."""
         values = {
-            "postcode_counts": (await admin.node.execute(ListPlaces())).postcode_counts,
+            "postcode_counts": (await admin.execute(request, ListPlaces())).postcode_counts,
             "country_names": dict(list_countries()),
             "errors": {"file": error_message} if error_message else {},
         }
@@ -45,14 +44,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 areas = await asyncio.to_thread(lambda: read_postal_areas(stream.read()))
         except InvalidInputError as error:
             return await show_places(request, translate_message(error))
-        await admin.node.execute(ImportPlaces(areas))
+        await admin.execute(request, ImportPlaces(areas))
         return see_other(PATH, done="saved")
 
-    async def remove_places(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_places(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a country's places."""
-        await admin.node.execute(RemovePlaces(form.get("country", "")))
+        await admin.execute(request, RemovePlaces(form.get("country", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_places, Permission.SETTINGS_READ)
-    yield admin.form_route(PATH, import_places, Permission.SETTINGS_WRITE, max_bytes=2 * MAX_FILE_BYTES)
-    yield admin.form_route(f"{PATH}/remove", remove_places, Permission.SETTINGS_WRITE)
+    yield admin.page_route(PATH, show_places, ListPlaces)
+    yield admin.form_route(PATH, import_places, ImportPlaces, max_bytes=2 * MAX_FILE_BYTES)
+    yield admin.form_route(f"{PATH}/remove", remove_places, RemovePlaces)

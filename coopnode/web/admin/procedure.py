@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import _, translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.procedure import operations
@@ -53,29 +53,31 @@ def _create_proposal_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def withdraw(request: web.Request, _form: Form) -> web.StreamResponse:
         """Withdraw the member's proposal."""
-        return redirect(await admin.node.execute(WithdrawProposal(request.match_info["id"])))
+        return redirect(await admin.execute(request, WithdrawProposal(request.match_info["id"])))
 
-    async def endorse(_request: web.Request, form: Form) -> web.StreamResponse:
+    async def endorse(request: web.Request, form: Form) -> web.StreamResponse:
         """Support an amendment."""
-        return redirect(await admin.node.execute(EndorseAmendment(form.get("amendment", ""))))
+        return redirect(await admin.execute(request, EndorseAmendment(form.get("amendment", ""))))
 
     async def nominate(request: web.Request, form: Form) -> web.StreamResponse:
         """Nominate a candidate."""
-        return redirect(await admin.node.execute(NominateCandidate(request.match_info["id"], form.get("member", ""))))
+        return redirect(
+            await admin.execute(request, NominateCandidate(request.match_info["id"], form.get("member", "")))
+        )
 
     async def answer_nomination(request: web.Request, form: Form) -> web.StreamResponse:
         """Accept or decline the member's nomination."""
         if form.get("answer") not in ("accept", "decline"):
             raise NodeError("Choose whether to accept or decline the nomination.")
         return redirect(
-            await admin.node.execute(AnswerNomination(request.match_info["id"], form["answer"] == "accept"))
+            await admin.execute(request, AnswerNomination(request.match_info["id"], form["answer"] == "accept"))
         )
 
     async def show_amendment_form(
         request: web.Request, form: Form | None = None, error_message: str = ""
     ) -> web.StreamResponse:
         """Show the form for an amendment, filled in with the current wording."""
-        proposal = await admin.node.execute(GetProposal(request.match_info["id"]))
+        proposal = await admin.execute(request, GetProposal(request.match_info["id"]))
         current = {"title": proposal.title, "text": proposal.text, "options": "\n".join(proposal.options)}
         values = {
             "proposal": proposal,
@@ -88,7 +90,7 @@ def _create_proposal_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def amend(request: web.Request, form: Form) -> web.StreamResponse:
         """Move an amendment."""
-        proposal = await admin.node.execute(GetProposal(request.match_info["id"]))
+        proposal = await admin.execute(request, GetProposal(request.match_info["id"]))
         names = operations.AMENDABLE_VALUES.get(proposal.effect.kind, ())
         try:
             amendment = AmendProposal(
@@ -99,16 +101,16 @@ def _create_proposal_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 seats=parse_seats(form) or None,
                 values={name: value for name in names if (value := form.get(name, "").strip())},
             )
-            return redirect(await admin.node.execute(amendment))
+            return redirect(await admin.execute(request, amendment))
         except NodeError as error:
             return await show_amendment_form(request, form, translate_message(error))
 
-    yield admin.form_route(f"{PROPOSAL_PATH}/withdraw", withdraw, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PROPOSAL_PATH}/endorse", endorse, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PROPOSAL_PATH}/nominate", nominate, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PROPOSAL_PATH}/candidacy", answer_nomination, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PROPOSAL_PATH}/withdraw", withdraw, WithdrawProposal)
+    yield admin.form_route(f"{PROPOSAL_PATH}/endorse", endorse, EndorseAmendment)
+    yield admin.form_route(f"{PROPOSAL_PATH}/nominate", nominate, NominateCandidate)
+    yield admin.form_route(f"{PROPOSAL_PATH}/candidacy", answer_nomination, AnswerNomination)
     yield admin.page_route(f"{PROPOSAL_PATH}/amend", show_amendment_form, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PROPOSAL_PATH}/amend", amend, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PROPOSAL_PATH}/amend", amend, AmendProposal)
 
 
 def _get_value_labels(effect_kind: str) -> dict[str, str]:
@@ -129,7 +131,7 @@ def _get_value_labels(effect_kind: str) -> dict[str, str]:
 def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_page(request: web.Request, error_message: str = "") -> web.StreamResponse:
         """Show the member's proxies and elected offices."""
-        context, proxies = admin.node.context, await admin.node.execute(GetProxies())
+        context, proxies = admin.node.context, await admin.execute(request, GetProxies())
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             state, offices = context.require_membership().roster, operations.list_own_offices(context)
@@ -148,12 +150,12 @@ def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Give or revoke a proxy, or resign from an office."""
         try:
             if "resign" in form:
-                await admin.node.execute(ResignOffice(form["resign"]))
+                await admin.execute(request, ResignOffice(form["resign"]))
             elif "revoke" in form:
-                await admin.node.execute(RevokeProxy())
+                await admin.execute(request, RevokeProxy())
             else:
                 duration_ms = governance_parsing.parse_duration(form.get("duration", ""))
-                await admin.node.execute(GiveProxy(form.get("member", ""), duration_ms))
+                await admin.execute(request, GiveProxy(form.get("member", ""), duration_ms))
         except NodeError as error:
             return await show_page(request, translate_message(error))
         return see_other("/admin/proxy", done="awaiting_block")

@@ -9,7 +9,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog import barcode_lookup
 from coopnode.catalog.barcode_lookup import BarcodeLookupResult
 from coopnode.catalog.queries import CatalogReader
@@ -17,6 +16,7 @@ from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.variants import MAX_OPTIONS
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.inventory.rpc_schemas import GetProductVariants, SaveProduct
 from coopnode.protocol.catalog.records import ALLERGENS
@@ -44,7 +44,7 @@ class ProductEditor:
     async def show(self, request: web.Request) -> web.StreamResponse:
         """Show a product. For a new one, `gtin` fills in what other members publish about that barcode."""
         if sku := request.query.get("sku", ""):
-            return await self._render(request, sku, (await self._load(sku))[0], FormErrors())
+            return await self._render(request, sku, (await self._load(request, sku))[0], FormErrors())
         errors, lookup = FormErrors(), None
         if gtin := request.query.get("gtin", "").strip():
             with errors.catch():
@@ -56,7 +56,7 @@ class ProductEditor:
     async def submit(self, request: web.Request, form: Form) -> web.StreamResponse:
         """Save the product. `command` names the button that was pressed, if it was not Save."""
         sku, command = form.get("sku", ""), form.get("command", "")
-        before, saved = await self._load(sku) if sku else (None, {})
+        before, saved = await self._load(request, sku) if sku else (None, {})
         product, errors = ProductForm.from_submission(form), FormErrors()
         new_values = [form.get(f"new_values{option}", "") for option in range(MAX_OPTIONS)]
         product.add_option_values(new_values, errors)
@@ -66,23 +66,23 @@ class ProductEditor:
         # New variants need their prices and stock first, and a new product is not created before Save is pressed.
         if command != "add_variants" and (sku or not command):
             save = product.build_request(before, saved, errors)
-            if save is not None and await self._save(save, product, errors):
+            if save is not None and await self._save(request, save, product, errors):
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
                 return see_other(EDITOR_PATH, sku=kept_sku, done="product_saved")
         return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True)
 
-    async def _save(self, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
+    async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
         try:
-            await self._node.execute(save)
+            await self._admin.execute(request, save)
         except NodeError as error:
             # The request leaves out removed rows, so its indexes differ from the form's.
             kept = [f"sku{index}" for index, row in enumerate(product.rows) if not row.is_removed]
             errors[{f"sku{index}": name for index, name in enumerate(kept)}.get(error.field, "")] = error.message
         return not errors
 
-    async def _load(self, sku: str) -> tuple[ProductForm, dict[str, Json]]:
+    async def _load(self, request: web.Request, sku: str) -> tuple[ProductForm, dict[str, Json]]:
         """Return a saved product's form, and its listings by SKU."""
-        variants = (await self._node.execute(GetProductVariants(sku))).variants
+        variants = (await self._admin.execute(request, GetProductVariants(sku))).variants
         item = next(variant for variant in variants if variant.sku == sku)
         return ProductForm.from_listings(item, variants), {variant.sku: variant.listing for variant in variants}
 

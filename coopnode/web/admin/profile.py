@@ -8,7 +8,6 @@ from decimal import Decimal, InvalidOperation
 import msgspec
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog import opening_hours
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
@@ -59,26 +58,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             if digest := await uploader.store_form_file(request):
                 profile.logo = digest.hex()
             elif "remove_logo" not in form:
-                profile.logo = (await admin.node.execute(GetProfile())).logo
-            await admin.node.execute(SetProfile(profile))
+                profile.logo = (await admin.execute(request, GetProfile())).logo
+            await admin.execute(request, SetProfile(profile))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
 
-    async def publish_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
+    async def publish_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a buyer's testimonial."""
-        await admin.node.execute(PublishTestimonial(form.get("key", "")))
+        await admin.execute(request, PublishTestimonial(form.get("key", "")))
         return see_other("/admin/profile", done="saved")
 
-    async def hide_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
+    async def hide_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
         """Unpublish a testimonial."""
-        await admin.node.execute(HideTestimonial(form.get("key", "")))
+        await admin.execute(request, HideTestimonial(form.get("key", "")))
         return see_other("/admin/profile", done="gone")
 
-    yield admin.page_route("/admin/profile", show_profile, Permission.SETTINGS_READ)
-    yield admin.form_route("/admin/profile", save_profile, Permission.SETTINGS_WRITE, max_bytes=MAX_UPLOAD_BYTES)
-    yield admin.form_route("/admin/testimonials", publish_testimonial, Permission.SETTINGS_WRITE)
-    yield admin.form_route("/admin/testimonials/hide", hide_testimonial, Permission.SETTINGS_WRITE)
+    yield admin.page_route("/admin/profile", show_profile, ListTestimonials)
+    yield admin.form_route("/admin/profile", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
+    yield admin.form_route("/admin/testimonials", publish_testimonial, PublishTestimonial)
+    yield admin.form_route("/admin/testimonials/hide", hide_testimonial, HideTestimonial)
 
 
 async def update_profile_name(node: NodeRuntime, name: str) -> None:

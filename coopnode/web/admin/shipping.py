@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
 from coopnode.common.i18n import Message
@@ -37,7 +36,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        methods = (await admin.node.execute(ListShippingMethods())).shipping_methods
+        methods = (await admin.execute(request, ListShippingMethods())).shipping_methods
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
         values = form if form is not None else _to_form_values(selected, admin.node.context.config.currency)
         fields = {name: values.get(name, "") for name in FIELDS}
@@ -51,20 +50,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_shipping_method(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a shipping method."""
         try:
-            await admin.node.execute(_parse_form(form))
+            await admin.execute(request, _parse_form(form))
         except (NodeError, ParseError) as error:
             error_message = Message("{reason:sentence}", reason=error).translate()
             return await render(request, form, error_message, 400)
         return see_other(PATH, done="saved")
 
-    async def remove_shipping_method(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_shipping_method(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a shipping method."""
-        await admin.node.execute(RemoveShippingMethod(form.get("name", "")))
+        await admin.execute(request, RemoveShippingMethod(form.get("name", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_shipping_methods, Permission.SETTINGS_READ)
-    yield admin.form_route(PATH, save_shipping_method, Permission.SETTINGS_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_shipping_method, Permission.SETTINGS_WRITE)
+    yield admin.page_route(PATH, show_shipping_methods, ListShippingMethods)
+    yield admin.form_route(PATH, save_shipping_method, SetShippingMethod)
+    yield admin.form_route(f"{PATH}/remove", remove_shipping_method, RemoveShippingMethod)
 
 
 def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:

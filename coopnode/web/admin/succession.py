@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.node.liveness import report as liveness
-from coopnode.node.succession import handover, operations
+from coopnode.node.succession import handover
 from coopnode.node.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -50,16 +50,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def move(request: web.Request, form: Form) -> web.StreamResponse:
         """Found a successor, or join the one in `invitation`, and restart the node."""
-        admin.require(request, Permission.SECURITY_WRITE)  # as for any other way of leaving the co-op
-        admin.require_fresh(request)
+        admin.require_operation(request, CreateSuccessor(""))
         try:
             if form.get("confirm") != "1":
                 raise InvalidInputError("Confirm that you want to leave this co-op.")
             if "invitation" in form:
-                fetched = await operations.fetch_successor(node.context, JoinSuccessor(form["invitation"].strip()))
-                await node.write(operations.join_successor, node.context, *fetched)
+                await admin.execute(request, JoinSuccessor(form["invitation"].strip()))
             elif (await liveness.get_report(node)).offers_successor:
-                await node.execute(CreateSuccessor(form.get("name", "")))
+                await admin.execute(request, CreateSuccessor(form.get("name", "")))
             else:
                 raise NodeError("The co-op can still decide or reconvene, so it needs no successor.")
         except NodeError as error:
@@ -71,17 +69,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def invite(request: web.Request, _form: Form) -> web.StreamResponse:
         """Show a new invitation for the other members of the predecessor."""
         urls = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
-        created = await node.execute(CreateInvitation(uses=INVITATION_USES, days=INVITATION_DAYS, endpoints=urls))
+        created = await admin.execute(
+            request, CreateInvitation(uses=INVITATION_USES, days=INVITATION_DAYS, endpoints=urls)
+        )
         return await render(request, invitation=created.invitation)
 
     async def download_record(request: web.Request) -> web.StreamResponse:
         """Download one of the predecessor's records."""
         path = request.query.get("path", "")
-        record = await node.execute(GetPredecessorFile(path))
+        record = await admin.execute(request, GetPredecessorFile(path))
         disposition = f'attachment; filename="{path.replace("/", "-")}"'
         return web.Response(body=record.data, headers={"Content-Disposition": disposition})
 
     yield admin.page_route(PATH, show_page, Permission.GOVERNANCE_READ)
     yield admin.form_route(PATH, move, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route(f"{PATH}/invite", invite, Permission.GOVERNANCE_VOTE)
-    yield admin.page_route(f"{PATH}/record", download_record, Permission.GOVERNANCE_READ)
+    yield admin.form_route(f"{PATH}/invite", invite, CreateInvitation)
+    yield admin.page_route(f"{PATH}/record", download_record, GetPredecessorFile)

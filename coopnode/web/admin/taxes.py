@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate
@@ -25,7 +24,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        rates = (await admin.node.execute(ListTaxRates())).rates
+        rates = (await admin.execute(request, ListTaxRates())).rates
         return await admin.render_page(
             request,
             "admin/taxes.html",
@@ -37,20 +36,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Add or replace a tax rate."""
         destination = "-".join(filter(None, (form.get(name, "").strip() for name in ("destination", "region"))))
         try:
-            await admin.node.execute(SetTaxRate(**_get_values(form) | {"destination": destination}))
+            await admin.execute(request, SetTaxRate(**_get_values(form) | {"destination": destination}))
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="saved")
 
-    async def remove_tax_rate(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_tax_rate(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a tax rate."""
         values = _get_values(form)
-        await admin.node.execute(RemoveTaxRate(values["destination"], values["postcode"], values["tax_class"]))
+        await admin.execute(request, RemoveTaxRate(values["destination"], values["postcode"], values["tax_class"]))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_tax_rates, Permission.INVOICES_READ)
-    yield admin.form_route(PATH, save_tax_rate, Permission.INVOICES_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_tax_rate, Permission.INVOICES_WRITE)
+    yield admin.page_route(PATH, show_tax_rates, ListTaxRates)
+    yield admin.form_route(PATH, save_tax_rate, SetTaxRate)
+    yield admin.form_route(f"{PATH}/remove", remove_tax_rate, RemoveTaxRate)
 
 
 def _get_values(form: Form) -> dict[str, str]:

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NotFoundError
+from coopnode.common.permissions import Permission
 from coopnode.node.archives import archive_encryption
 from coopnode.web.admin.auth import AdminAuth, Form
 

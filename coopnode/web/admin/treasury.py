@@ -10,11 +10,11 @@ from urllib.parse import urlencode
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import format_amount
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
@@ -45,7 +45,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:
         period = request.query.get("period", "")
-        report = await node.execute(GetTreasuryReport(period))
+        report = await admin.execute(request, GetTreasuryReport(period))
         member_hex = node.context.member_id.hex()
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -75,7 +75,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         async def submit(request: web.Request, form: Form) -> web.StreamResponse:
             """Record or reverse a journal entry, request proof of a disputed trade, or set the node's cost."""
             try:
-                await node.execute(parse(form))
+                await admin.execute(request, parse(form))
             except NodeError as error:
                 return await render(request, {} if path else form, translate_message(error), 400)
             return (
@@ -89,17 +89,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def export_journal(request: web.Request) -> web.StreamResponse:
         """Download the co-op's accounting journal. Query parameters: `format`, `period`."""
         export_format = request.query.get("format", "csv")
-        result = await node.execute(ExportJournal(format=export_format, period=request.query.get("period", "")))
+        result = await admin.execute(
+            request, ExportJournal(format=export_format, period=request.query.get("period", ""))
+        )
         content_type = "text/csv" if export_format == "csv" else "text/plain"
         disposition = f'attachment; filename="treasury.{FILE_EXTENSIONS[export_format]}"'
         return web.Response(text=result.text, content_type=content_type, headers={"Content-Disposition": disposition})
 
-    yield admin.page_route(PATH, show_treasury, Permission.TREASURY_READ)
+    yield admin.page_route(PATH, show_treasury, GetTreasuryReport)
     yield action_route("", partial(_read_form, RecordJournalEntry), "journal_entry_recorded")
     yield action_route("/reverse", partial(_read_form, ReverseJournalEntry), "journal_entry_recorded")
     yield action_route("/proof", partial(_read_form, RequestProof), "")
     yield action_route("/cost", partial(_read_form, SetNodeCost), "node_cost_saved")
-    yield admin.page_route(f"{PATH}/export", export_journal, Permission.TREASURY_READ)
+    yield admin.page_route(f"{PATH}/export", export_journal, ExportJournal)
 
 
 def _read_form(request_type: type[RpcRequest[Any]], form: Form) -> RpcRequest[Any]:

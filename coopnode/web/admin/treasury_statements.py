@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.treasury.rpc_schemas import (
@@ -32,7 +31,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the billing statement for `period` and `member`, or download all statements with `format=csv`."""
         period = request.query.get("period", "")
         if request.query.get("format") == CSV:
-            result = await admin.node.execute(ExportStatements(period))
+            result = await admin.execute(request, ExportStatements(period))
             headers = {"Content-Disposition": 'attachment; filename="statements.csv"'}
             return web.Response(text=result.text, content_type="text/csv", headers=headers)
         return await render(request, period, request.query.get("member", ""), "")
@@ -40,7 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, period: str, member: str, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        statement = await admin.node.execute(GetStatement(period=period, member=member))
+        statement = await admin.execute(request, GetStatement(period=period, member=member))
         values = {
             **asdict(statement),
             "error_message": error_message,
@@ -64,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             expected_minor=int(expected) if expected else None,
         )
         try:
-            await admin.node.execute(settlement)
+            await admin.execute(request, settlement)
         except NodeError as error:
             return await render(request, period, "", translate_message(error), 400)
         return see_other(PATH, period=period, done="journal_entry_recorded")
@@ -73,14 +72,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Set the co-op's bank account (treasurer only)."""
         account = TreasuryBankAccount(*(form.get(name, "") for name in ("name", "iban", "bic")))
         try:
-            await admin.node.execute(SetTreasuryAccount(account))
+            await admin.execute(request, SetTreasuryAccount(account))
         except NodeError as error:
             return await render(request, "", "", translate_message(error), 400)
         return see_other(PATH, done="journal_entry_recorded")
 
-    yield admin.form_route("/admin/treasury/account", set_account, Permission.BANK_DETAILS_WRITE, fresh=True)
-    yield admin.page_route(PATH, show_statement, Permission.TREASURY_READ)
-    yield admin.form_route(PATH, mark_paid, Permission.TREASURY_WRITE)
+    yield admin.form_route("/admin/treasury/account", set_account, SetTreasuryAccount)
+    yield admin.page_route(PATH, show_statement, ExportStatements)
+    yield admin.form_route(PATH, mark_paid, MarkStatementPaid)
 
 
 def _shift_month(month: int, offset: int) -> str:

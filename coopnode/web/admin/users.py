@@ -9,7 +9,6 @@ from markupsafe import Markup
 from msgspec.structs import asdict
 
 from coopnode.accounts import audit
-from coopnode.accounts.permissions import Permission, Role
 from coopnode.accounts.rpc_schemas import (
     AddUser,
     AuditPage,
@@ -21,12 +20,12 @@ from coopnode.accounts.rpc_schemas import (
     SetUser,
 )
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.permissions import Permission, Role
 from coopnode.common.qr import render_qr_svg
 from coopnode.node.rpc_schemas import CreateLoginLink
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog
-from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 
 PATH, AUDIT_LOG_PATH = "/admin/users", "/admin/audit-log"
@@ -43,12 +42,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, FormErrors())
 
     async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        users = await node.execute(ListUsers())
+        users = await admin.execute(request, ListUsers())
         values = {**asdict(users), "form": form, "errors": errors}
         return await admin.render_page(request, "admin/users.html", lambda *_: values, status=400 if errors else 200)
 
     async def render_invitation(request: web.Request, username: str) -> web.StreamResponse:
-        link = await admin_sessions.create_login_link(node, CreateLoginLink(username, is_invitation=True))
+        link = await admin.execute(request, CreateLoginLink(username, is_invitation=True))
         url = link.urls[-1]
         if not node.context.config.public_url:  # the address in the owner's browser is the best guess at one that works
             url = url.replace(node.local_url, f"{request.scheme}://{request.host}", 1)
@@ -62,7 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             role = _parse_role(form)
         if not errors:
             with errors.catch("username"):
-                user = await node.execute(AddUser(form.get("username", ""), role, "can_vote" in form))
+                user = await admin.execute(request, AddUser(form.get("username", ""), role, "can_vote" in form))
                 return await render_invitation(request, user.username)
         return await render(request, form, errors)
 
@@ -73,20 +72,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             if action == "reset":
                 if username == admin.get_user(request).username:
                     raise InvalidInputError("Change your own credentials on your account page.")
-                return await render_invitation(request, (await node.execute(ResetUser(username))).username)
+                return await render_invitation(request, (await admin.execute(request, ResetUser(username))).username)
             if action == "remove":
-                await node.execute(RemoveUser(username))
+                await admin.execute(request, RemoveUser(username))
             elif action in ("disable", "enable"):
-                await node.execute(SetUser(username, is_disabled=action == "disable"))
+                await admin.execute(request, SetUser(username, is_disabled=action == "disable"))
             else:
-                await node.execute(SetUser(username, _parse_role(form), "can_vote" in form))
+                await admin.execute(request, SetUser(username, _parse_role(form), "can_vote" in form))
         except NodeError as error:
             return await render(request, {}, FormErrors({"": error.message}))
         return see_other(PATH, done="user_changed")
 
-    async def set_second_factor_policy(_request: web.Request, form: Form) -> web.StreamResponse:
+    async def set_second_factor_policy(request: web.Request, form: Form) -> web.StreamResponse:
         """Require a second factor of all users, or stop requiring it."""
-        await node.execute(SetSecondFactorPolicy("is_required" in form))
+        await admin.execute(request, SetSecondFactorPolicy("is_required" in form))
         return see_other(PATH, done="user_changed")
 
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
@@ -96,8 +95,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         actor, channel, text, since, sensitive = ("".join(filter(str.isprintable, value)) for value in form.values())
         with errors.catch("since"):
             offset = (page - 1) * ENTRIES_PER_PAGE
-            result = await node.execute(
-                ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset)
+            result = await admin.execute(
+                request, ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset)
             )
         values = {"result": result, "form": form, "errors": errors, "page": page, "page_size": ENTRIES_PER_PAGE}
         values["retention_days"] = audit.RETENTION_DAYS
@@ -105,11 +104,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             request, "admin/audit_log.html", lambda *_: values, status=400 if errors else 200
         )
 
-    yield admin.page_route(PATH, list_users, Permission.USERS_READ)
+    yield admin.page_route(PATH, list_users, ListUsers)
     yield admin.form_route(PATH, invite_user, Permission.USERS_WRITE, fresh=True)
     yield admin.form_route(f"{PATH}/change", change_user, Permission.USERS_WRITE, fresh=True)
-    yield admin.form_route(f"{PATH}/second-factor", set_second_factor_policy, Permission.USERS_WRITE, fresh=True)
-    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, Permission.AUDIT_READ)
+    yield admin.form_route(f"{PATH}/second-factor", set_second_factor_policy, SetSecondFactorPolicy)
+    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, ListAuditEntries)
 
 
 def _parse_role(form: Form) -> Role:

@@ -12,9 +12,10 @@ import hmac
 from dataclasses import dataclass, replace
 
 from coopnode.accounts import users
-from coopnode.accounts.permissions import Permission, Role, get_permissions
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.permissions import Permission, Role, get_permissions
+from coopnode.core.rpc import node_operation
 from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.durations import DAY_MS, MINUTE_MS
@@ -46,11 +47,18 @@ class UserSession:
     needs_second_factor: bool
     """Whether the user is limited to their own account until they add one."""
 
+    @property
+    def permissions(self) -> frozenset[Permission]:
+        """What the user may do now."""
+        return (
+            frozenset()
+            if self.needs_second_factor
+            else get_permissions(Role(self.user.role), can_vote=self.user.can_vote)
+        )
+
     def can(self, permission: Permission) -> bool:
         """Return whether the user has a permission."""
-        if self.needs_second_factor:
-            return False
-        return permission in get_permissions(Role(self.user.role), can_vote=self.user.can_vote)
+        return permission in self.permissions
 
 
 def get_session_cookie_name(member_id: bytes) -> str:
@@ -193,3 +201,6 @@ def _get_enabled_user(tx: Transaction, user_id: int | None) -> UserRow | None:
 
 def _hash_token(token: str) -> bytes:
     return hashlib.sha256(token.encode(errors="replace")).digest()
+
+
+OPERATIONS = (node_operation(CreateLoginLink, create_login_link),)

@@ -18,9 +18,8 @@ from aiohttp import web
 from markupsafe import Markup
 
 import coopnode
-from coopnode.accounts import audit, audit_descriptions, users
+from coopnode.accounts import audit, users
 from coopnode.accounts.buyers import sign_in
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n, regions
@@ -28,12 +27,14 @@ from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_bran
 from coopnode.common.features import Module, get_modules
 from coopnode.common.i18n import get_weekday_names
 from coopnode.common.money import format_money
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.modules.goal_rooms import filters as goal_room_filters
 from coopnode.modules.punchout import connections as punchout
 from coopnode.modules.storefronts import frame as storefront_frame
+from coopnode.node import audit_descriptions
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.orders.transitions import OrderSide

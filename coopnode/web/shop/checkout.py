@@ -17,11 +17,11 @@ from yarl import URL
 
 from coopnode.accounts.buyers import saved_details
 from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message, get_locale
+from coopnode.common.permissions import Permission
 from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.node.liveness import report as liveness

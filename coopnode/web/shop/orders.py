@@ -14,13 +14,13 @@ from typing import Any
 from aiohttp import web
 
 from coopnode.accounts import audit
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import purchases
 from coopnode.modules.companies.tables import CompanyTable

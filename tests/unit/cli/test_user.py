@@ -4,11 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coopnode.accounts.audit import SENSITIVE_OPERATIONS
-from coopnode.node.registry import load_operations
 from tests.unit.cli.runner import NodeCli
 
-OPERATIONS = load_operations()
 IBAN = "DE89370400440532013000"
 
 
@@ -54,7 +51,3 @@ def test_second_factor_can_be_required(tmp_path: Path) -> None:
     assert not cli.run_json("user", "second-factor")["is_second_factor_required"]
     assert "Users without one: owner, ben." in cli.invoke("user", "second-factor", "required").output
     assert cli.run_json("user", "second-factor")["is_second_factor_required"]
-
-
-def test_sensitive_operations_exist() -> None:
-    assert set(SENSITIVE_OPERATIONS) - set(OPERATIONS) <= {"key.recover"}  # runs only while the node is stopped

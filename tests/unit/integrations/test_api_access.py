@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from typing import Any
 
-from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import ListAuditEntries
 from coopnode.common.logging import redact_text
+from coopnode.common.permissions import Role
 from coopnode.integrations.rpc_schemas import ListApiTokens, RevokeApiToken
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
 from tests.unit.integrations.shop import read_database, serve_shop
@@ -146,6 +146,6 @@ async def test_changes_are_audited_once_under_the_tokens_name(market: OrderEnvir
         await shop.json("GET /orders")
         entries = (await shop.server.node.execute(ListAuditEntries(channel="api"))).entries
     assert [(entry.actor, entry.action, entry.target, entry.address) for entry in entries] == [
-        ("till", "reject_order", f"order={order}", "127.0.0.1"),
-        ("till", "change_stock", "sku=flour,salt", "203.0.113.9"),
+        ("till", "order.submit_action", f"action=reject order={order}", "127.0.0.1"),
+        ("till", "stock.change", "sku=flour,salt", "203.0.113.9"),
     ]

@@ -7,9 +7,9 @@ from typing import Any
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.sales.payments.pain import MEDIA_TYPE
@@ -51,7 +51,6 @@ _ACTIONS: dict[str, Callable[[Form], RpcRequest[Any]]] = {
     ),
     "collect": _parse_collection,
 }
-_BANK_DETAIL_ACTIONS = ("grant", "setup")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -65,14 +64,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         is_treasurer = await admin.node.read(reports.is_treasurer, admin.node.context)
         period = form.get("period") or request.query.get("period", "")
         values: Json = {
-            "own": await admin.node.execute(GetMandate()),
+            "own": await admin.execute(request, GetMandate()),
             "plan": None,
             "notice_days": MIN_NOTICE_DAYS,
             "form": form,
             "error_message": error_message,
         }
         if is_treasurer:
-            values["plan"] = await admin.node.execute(GetCollectionPlan(period))
+            values["plan"] = await admin.execute(request, GetCollectionPlan(period))
         return await admin.render_page(
             request, "admin/direct_debits.html", lambda *_: values, status=400 if error_message else 200
         )
@@ -80,21 +79,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def submit(request: web.Request, form: Form) -> web.StreamResponse:
         """Give or revoke a mandate, request mandates, or collect a month's statements."""
         action = request.match_info["action"]
-        if action in _BANK_DETAIL_ACTIONS:
-            admin.require(request, Permission.BANK_DETAILS_WRITE)
-            admin.require_fresh(request)
         try:
-            await admin.node.execute(_ACTIONS[action](form))
+            await admin.execute(request, _ACTIONS[action](form))
         except NodeError as error:
             return await render(request, form, translate_message(error))
         return see_other(PATH, period=form.get("period", ""), done=f"direct_debit_{action}")
 
     async def download_file(request: web.Request) -> web.StreamResponse:
         """Download the direct debit file with the given `id`."""
-        file = await admin.node.execute(GetDirectDebitFile(request.query.get("id", "")))
+        file = await admin.execute(request, GetDirectDebitFile(request.query.get("id", "")))
         headers = {"Content-Disposition": f'attachment; filename="direct-debits-{file.file_id}.xml"'}
         return web.Response(text=file.xml, content_type=MEDIA_TYPE, headers=headers)
 
-    yield admin.page_route(PATH, show_direct_debits, Permission.TREASURY_READ)
-    yield admin.page_route(f"{PATH}/file", download_file, Permission.TREASURY_READ)
+    yield admin.page_route(PATH, show_direct_debits, GetMandate)
+    yield admin.page_route(f"{PATH}/file", download_file, GetDirectDebitFile)
     yield admin.form_route(f"{PATH}/{{action:{'|'.join(_ACTIONS)}}}", submit, Permission.TREASURY_WRITE)

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.guides.brands import operations as brands
 from coopnode.modules.guides.rpc_schemas import (
@@ -35,7 +35,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, None, FormErrors())
 
     async def render(request: web.Request, form: Form | None, errors: FormErrors) -> web.StreamResponse:
-        views = (await node.execute(ListBrands())).brands
+        views = (await admin.execute(request, ListBrands())).brands
         if form is None:
             edited = next((view for view in views if view.key == request.query.get("brand")), None)
             form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
@@ -59,14 +59,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         with errors.catch():
             match request.match_info["action"]:
                 case "save":
-                    await node.execute(SetBrand(*(form.get(name, "").replace("\r\n", "\n") for name in BRAND_FIELDS)))
+                    await admin.execute(
+                        request, SetBrand(*(form.get(name, "").replace("\r\n", "\n") for name in BRAND_FIELDS))
+                    )
                 case "remove":
-                    await node.execute(RemoveBrand(brand))
+                    await admin.execute(request, RemoveBrand(brand))
                 case "grant":
-                    await node.execute(GrantBrandLicense(brand, member, category, tag, skus, until))
+                    await admin.execute(request, GrantBrandLicense(brand, member, category, tag, skus, until))
                 case _:
-                    await node.execute(RevokeBrandLicense(brand, member))
+                    await admin.execute(request, RevokeBrandLicense(brand, member))
         return await render(request, form, errors) if errors else see_other(PATH, done="saved")
 
-    yield admin.page_route(PATH, show_brands, Permission.GOVERNANCE_READ)
+    yield admin.page_route(PATH, show_brands, ListBrands)
     yield admin.form_route(PATH + "/{action:save|remove|grant|revoke}", change_brand, Permission.GOVERNANCE_VOTE)

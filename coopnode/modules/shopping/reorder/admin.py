@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.models import SearchQuery
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
@@ -27,7 +26,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
     async def render(
         request: web.Request, submitted: Form | None = None, error_message: str = "", status: int = 200
     ) -> web.StreamResponse:
-        result = await admin.node.execute(ListReorderRules())
+        result = await admin.execute(request, ListReorderRules())
         shopping_list = ShoppingList(result.shopping_list)
         matches = await shopping.match_list(
             shopping_list,
@@ -60,16 +59,16 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
                 raise InvalidInputError("Enter the reorder quantity as a whole number.")
             reorder_point_milli = parse_stock_quantity(form.get("reorder_point", ""))
             sku, line = form.get("sku", "").strip(), form.get("line", "").strip()
-            await admin.node.execute(SetReorderRule(sku, reorder_point_milli, int(quantity), line))
+            await admin.execute(request, SetReorderRule(sku, reorder_point_milli, int(quantity), line))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="reorder_rule_saved")
 
-    async def remove_reorder_rule(_: web.Request, form: Form) -> web.StreamResponse:
+    async def remove_reorder_rule(request: web.Request, form: Form) -> web.StreamResponse:
         """Delete a product's reorder rule."""
-        await admin.node.execute(RemoveReorderRule(form.get("sku", "")))
+        await admin.execute(request, RemoveReorderRule(form.get("sku", "")))
         return see_other(PATH, done="gone")
 
-    yield admin.page_route(PATH, show_low_stock, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, save_reorder_rule, Permission.PURCHASING_WRITE)
-    yield admin.form_route(f"{PATH}/remove", remove_reorder_rule, Permission.PURCHASING_WRITE)
+    yield admin.page_route(PATH, show_low_stock, ListReorderRules)
+    yield admin.form_route(PATH, save_reorder_rule, SetReorderRule)
+    yield admin.form_route(f"{PATH}/remove", remove_reorder_rule, RemoveReorderRule)

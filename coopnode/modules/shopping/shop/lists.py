@@ -12,12 +12,12 @@ from dataclasses import replace
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping import operations as shopping_operations

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.accounts.permissions import Permission
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
@@ -49,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render_overview(request, {}, None)
 
     async def render_overview(request: web.Request, form: Form, error: NodeError | None) -> web.StreamResponse:
-        values = {"overview": await node.execute(ListPriceLists())}
+        values = {"overview": await admin.execute(request, ListPriceLists())}
         return await render(request, "admin/price_lists.html", values, form, error)
 
     async def show_price_list(request: web.Request) -> web.StreamResponse:
@@ -62,8 +62,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         page = int(text) if re.fullmatch("[1-9][0-9]{0,5}", text := request.query.get("page", "")) else 1
         code = request.query.get("code", "")
         values = {
-            "shown": await node.execute(GetPriceList(name, (page - 1) * PAGE_SIZE, code)),
-            "candidates": (await node.execute(ListPriceLists())).candidates,
+            "shown": await admin.execute(request, GetPriceList(name, (page - 1) * PAGE_SIZE, code)),
+            "candidates": (await admin.execute(request, ListPriceLists())).candidates,
             "check": None,
             "page": page,
             "page_size": PAGE_SIZE,
@@ -71,7 +71,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "imported": None,
         } | values
         if check:
-            report = await node.execute(CheckPriceList(name))
+            report = await admin.execute(request, CheckPriceList(name))
             values["check"] = report
         return await render(request, "admin/price_list.html", values, form, error)
 
@@ -90,14 +90,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, customers = " ".join(form.get("name", "").split()), form.get("customers", "").split()
         try:
             file = (await read_posted_form(request)).get_file("file")
-            if any(row.name == name for row in (await node.execute(ListPriceLists())).price_lists):
+            if any(row.name == name for row in (await admin.execute(request, ListPriceLists())).price_lists):
                 if isinstance(file, web.FileField):
                     file.file.close()
                 raise InvalidInputError("A price list named '{name}' exists already. Open it to change it.", name=name)
             if isinstance(file, web.FileField):
                 return await import_file(request, form, file, customers)
             currency, tax_included = form.get("currency", ""), _TAX_BASES.get(form.get("tax_basis", ""))
-            await node.execute(ImportPriceList(name, [], currency, tax_included, customers))
+            await admin.execute(request, ImportPriceList(name, [], currency, tax_included, customers))
         except NodeError as error:
             return await render_overview(request, form, error)
         return see_other(LIST_PATH, name=name)
@@ -107,8 +107,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         parsed = await read_upload(file, lambda path: files.read_price_list(path, form.get("currency", "")))
         tax_included = parsed.resolve_tax_basis(_TAX_BASES.get(form.get("tax_basis", "")))
-        view = await node.execute(
-            ImportPriceList(form.get("name", ""), parsed.lines, parsed.currency, tax_included, customers)
+        view = await admin.execute(
+            request, ImportPriceList(form.get("name", ""), parsed.lines, parsed.currency, tax_included, customers)
         )
         return await render_list(request, view.name, {}, None, check=True, imported=parsed)
 
@@ -121,13 +121,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     raise InvalidInputError("Choose a file first.")
                 return await import_file(request, form, file, None)
             if action == "customers":
-                await node.execute(GetPriceList(name))  # or a list that was removed meanwhile would come back
-                await node.execute(SetPriceListCustomers(name, form.get("customers", "").split()))
+                await admin.execute(request, GetPriceList(name))  # or a list that was removed meanwhile would come back
+                await admin.execute(request, SetPriceListCustomers(name, form.get("customers", "").split()))
             elif action == "add":
-                await node.execute(AddPriceListLine(name, {field: form.get(field, "") for field in _LINE_FIELDS}))
+                await admin.execute(
+                    request, AddPriceListLine(name, {field: form.get(field, "") for field in _LINE_FIELDS})
+                )
             else:
                 line = _parse_number(form["line"]) if "line" in form else None
-                await node.execute(RemovePriceList(name, line, _parse_number(form.get("updated_at_ms", ""))))
+                await admin.execute(request, RemovePriceList(name, line, _parse_number(form.get("updated_at_ms", ""))))
                 if line is None:
                     return see_other(PATH, done="gone")
         except NodeError as error:
@@ -137,15 +139,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def download_price_list(request: web.Request) -> web.StreamResponse:
         """Download the list `name` as CSV. With `seller`, it is one that this member has received."""
         seller = request.query.get("seller", "")
-        if seller:
-            admin.require(request, Permission.PURCHASING_READ)
-        exported = await node.execute(ExportPriceList(request.query.get("name", ""), seller))
+        exported = await admin.execute(request, ExportPriceList(request.query.get("name", ""), seller))
         return download_response(exported.csv, "price-list.csv", "text/csv")
 
-    yield admin.page_route(PATH, show_price_lists, Permission.CUSTOMER_PRICES_READ)
-    yield admin.page_route(LIST_PATH, show_price_list, Permission.CUSTOMER_PRICES_READ)
-    yield admin.page_route(f"{PATH}/export", download_price_list, Permission.CUSTOMER_PRICES_READ)
-    yield admin.form_route(PATH, create_price_list, Permission.CUSTOMER_PRICES_WRITE, max_bytes=MAX_UPLOAD_BYTES)
+    yield admin.page_route(PATH, show_price_lists, ListPriceLists)
+    yield admin.page_route(LIST_PATH, show_price_list, GetPriceList)
+    yield admin.page_route(f"{PATH}/export", download_price_list, ExportPriceList)
+    yield admin.form_route(PATH, create_price_list, ImportPriceList, max_bytes=MAX_UPLOAD_BYTES)
     yield admin.form_route(
         PATH + "/{action:import|customers|add|remove}",
         change_price_list,

@@ -7,6 +7,7 @@ from typing import ClassVar
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.orders.price_lines import PriceLine
 
@@ -81,10 +82,13 @@ class PriceListFile(Struct):
 class ListPriceLists(RpcRequest[PriceListOverview], tag="price_list.list"):
     """List the price lists that this member gives and receives."""
 
+    permission = Permission.CUSTOMER_PRICES_READ
+
 
 class GetPriceList(RpcRequest[PriceListPage], tag="price_list.show"):
     """Show `PAGE_SIZE` lines of one of this member's price lists, or those for one SKU or part number."""
 
+    permission = Permission.CUSTOMER_PRICES_READ
     name: str
     offset: int = 0
     code: str = ""
@@ -93,6 +97,7 @@ class GetPriceList(RpcRequest[PriceListPage], tag="price_list.show"):
 class ImportPriceList(RpcRequest[PriceListView], tag="price_list.import"):
     """Create a price list or replace all its lines, and send it to its customers."""
 
+    permission = Permission.CUSTOMER_PRICES_WRITE
     is_long_running: ClassVar[bool] = True
     name: str
     lines: list[PriceLine]
@@ -105,6 +110,7 @@ class ImportPriceList(RpcRequest[PriceListView], tag="price_list.import"):
 class SetPriceListCustomers(RpcRequest[PriceListView], tag="price_list.set"):
     """Replace the customers that a price list names. An unknown list is created without lines."""
 
+    permission = Permission.CUSTOMER_PRICES_WRITE
     is_long_running: ClassVar[bool] = True
     name: str
     customers: list[str]
@@ -114,6 +120,7 @@ class SetPriceListCustomers(RpcRequest[PriceListView], tag="price_list.set"):
 class AddPriceListLine(RpcRequest[PriceListView], tag="price_list.add"):
     """Add a line to a price list. It replaces a line for the same products, minimum quantity and dates."""
 
+    permission = Permission.CUSTOMER_PRICES_WRITE
     is_long_running: ClassVar[bool] = True
     name: str
     cells: dict[str, str]
@@ -123,6 +130,7 @@ class AddPriceListLine(RpcRequest[PriceListView], tag="price_list.add"):
 class RemovePriceList(RpcRequest[PriceListOverview], tag="price_list.remove"):
     """Remove a price list, or one of its lines."""
 
+    permission = Permission.CUSTOMER_PRICES_WRITE
     is_long_running: ClassVar[bool] = True
     name: str
     line: int | None = None
@@ -134,6 +142,7 @@ class RemovePriceList(RpcRequest[PriceListOverview], tag="price_list.remove"):
 class CheckPriceList(RpcRequest[PriceListCheck], tag="price_list.check"):
     """Find the lines of a price list that have no effect on the current catalog."""
 
+    permission = Permission.CUSTOMER_PRICES_READ
     is_long_running: ClassVar[bool] = True
     name: str
 
@@ -141,6 +150,11 @@ class CheckPriceList(RpcRequest[PriceListCheck], tag="price_list.check"):
 class ExportPriceList(RpcRequest[PriceListFile], tag="price_list.export"):
     """Export one of this member's price lists, or one that it has received."""
 
+    permission = Permission.CUSTOMER_PRICES_READ
     name: str
     seller: str = ""
     """The hex ID of the member who sent the list."""
+
+    def list_permissions(self) -> list[Permission]:
+        """A received list is also part of purchasing."""
+        return [self.permission, Permission.PURCHASING_READ] if self.seller else [self.permission]

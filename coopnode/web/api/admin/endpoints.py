@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from coopnode.accounts.permissions import Permission
+from coopnode.common.permissions import Permission
 from coopnode.common.schemas import ApiRequest, ApiResponse, EmptyRequest
 from coopnode.integrations import schemas
 from coopnode.integrations.schemas import AdminOrder, AdminProduct

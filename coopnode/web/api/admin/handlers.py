@@ -13,18 +13,20 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from coopnode.accounts.actors import Actor, PermissionDeniedError
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.integrations import schemas
+from coopnode.integrations import schemas, tokens
 from coopnode.integrations.orders import find_sale, load_admin_order
 from coopnode.integrations.schemas import AdminOrder, AdminProduct, StockLevel
 from coopnode.inventory.importers import runner
 from coopnode.inventory.importers.pipeline import acquire_import_lock
 from coopnode.inventory.importers.tables import UnreadableFileError
+from coopnode.inventory.operations import get_inventory_item, list_inventory
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     ChangeStock,
@@ -62,12 +64,18 @@ class ApiCall:
 
     tx: Transaction
     context: NodeContext
+    actor: Actor
     path: Mapping[str, str]
     """The path parameters."""
 
     def execute(self, request: RpcRequest[T]) -> T:
-        """Run an RPC operation in this transaction."""
-        result: T = registry.get_operation(get_operation_name(type(request))).run(self.tx, self.context, request)
+        """Run an RPC operation in this transaction. Raises NodeError if the token lacks its permission."""
+        operation = registry.get_operation(get_operation_name(type(request)))
+        try:
+            with self.actor.perform(request, is_read_only=operation.is_read_only):
+                result: T = operation.run(self.tx, self.context, request)
+        except PermissionDeniedError as error:
+            raise tokens.missing_scopes_error(error.args) from None
         return result
 
     @property
@@ -86,7 +94,9 @@ def _list_products(call: ApiCall, query: schemas.AdminProductListRequest) -> sch
 
 def _list_inventory(call: ApiCall, query: schemas.AdminProductListRequest) -> tuple[list[InventoryItem], str | None]:
     after_sku = _decode_cursor(query.cursor, str, "")
-    page = call.execute(ListInventory(limit=query.limit + 1, text=query.q, after_sku=after_sku))
+    page = list_inventory(
+        call.tx, call.context, ListInventory(limit=query.limit + 1, text=query.q, after_sku=after_sku)
+    )
     return _paginate(page.listings, query.limit, lambda item: item.sku)
 
 
@@ -125,7 +135,7 @@ def _list_stock(call: ApiCall, query: schemas.AdminProductListRequest) -> schema
 
 
 def _load_stock(call: ApiCall, sku: str) -> StockLevel:
-    return _to_stock_level(call.execute(GetInventoryItem(sku)))
+    return _to_stock_level(get_inventory_item(call.tx, call.context, GetInventoryItem(sku)))
 
 
 def _to_stock_level(item: InventoryItem) -> StockLevel:

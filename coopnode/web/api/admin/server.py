@@ -16,13 +16,14 @@ import msgspec
 from aiohttp import hdrs, web
 
 from coopnode.accounts import audit
+from coopnode.accounts.actors import Actor
 from coopnode.accounts.rpc_schemas import AuditChannel
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import ApiRequest
 from coopnode.core.context import NodeContext
 from coopnode.integrations import idempotency, tokens
-from coopnode.integrations.schemas import AdminOrder, StockBatchResult
+from coopnode.integrations.schemas import AdminOrder
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.storage import StorageError, Transaction
@@ -105,9 +106,14 @@ async def _parse_request(request: web.Request, endpoint: AdminEndpoint[Any], sec
     return _ParsedRequest(endpoint, secret, get_client_address(request), path, params, fingerprint)
 
 
+def _authorize(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> ApiCall:
+    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())
+    actor = Actor(AuditChannel.API, token.name, token.scopes.split(), address=request.address)
+    return ApiCall(tx, context, actor, request.path)
+
+
 def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
-    tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())
-    result = HANDLERS[request.endpoint](ApiCall(tx, context, request.path), request.params)
+    result = HANDLERS[request.endpoint](_authorize(tx, context, request), request.params)
     if isinstance(result, OrderDocumentFile):
         headers = {"Content-Disposition": f'attachment; filename="{result.filename}"'}
         return web.Response(body=result.content, content_type=result.media_type, headers=headers)
@@ -115,8 +121,7 @@ def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web
 
 
 def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
-    now_ms, call, fingerprint = context.env.now_ms(), ApiCall(tx, context, request.path), request.fingerprint
-    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, now_ms)
+    now_ms, call, fingerprint = context.env.now_ms(), _authorize(tx, context, request), request.fingerprint
     if fingerprint and (previous := idempotency.find_previous(tx, fingerprint, now_ms)):
         body = previous.response or msgspec.json.encode(handlers.get_order(call))
         return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"})
@@ -125,9 +130,6 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> we
     if fingerprint:
         stored = None if isinstance(result, AdminOrder) else body  # a copy would outlive the customer's erasure
         tx.api_tokens.save_request(IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored))
-    target = {"sku": ",".join(level.sku for level in result.levels)} if isinstance(result, StockBatchResult) else {}
-    action, described = request.endpoint.name.removeprefix("admin_"), audit.describe_target({**request.path, **target})
-    audit.record_event(
-        tx, now_ms, audit.AuditEvent(AuditChannel.API, token.name, action, described, address=request.address)
-    )
+    for event in call.actor.events:
+        audit.record_event(tx, now_ms, event)
     return web.Response(body=body, content_type=JSON)

@@ -1,6 +1,6 @@
 """Calls every admin route in the router as every role and as a stranger.
 
-The expected access is written by hand and does not use `coopnode.accounts.permissions`. A new route needs a row here.
+The expected access is written by hand and does not use `coopnode.common.permissions`. A new route needs a row here.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser
+from coopnode.common.permissions import Role
 from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.web.app import create_app
 from coopnode.web.middleware import admin_sessions
@@ -114,7 +114,6 @@ ACCESS = {
     "/admin/pickup-routes/deliveries": ("OMFA", ""),
     "/admin/peers": ("OM", "O"),
     "/admin/keys": ("O", "O!"),
-    "/admin/keys/recovery-sheet": ("", "O"),
     "/admin/guests": ("OM", "OM"),
     "/admin/checklist": ("", "OM"),
     "/admin/legal": ("OM", "OM"),
@@ -128,7 +127,6 @@ ACCESS = {
     "/admin/move": ("O", "O!"),
     "/admin/hosting": ("O", "O!"),
     "/admin/tokens": ("O", "O!"),
-    "/admin/tokens/revoke": ("", "O"),
     "/admin/webhooks": ("O", "O!"),
     "/admin/webhooks/test": ("", "O"),
     "/admin/webhooks/redeliver": ("", "O"),

@@ -9,8 +9,8 @@ from typing import Any, get_args
 
 import pytest
 
-from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser
+from coopnode.common.permissions import Role
 from coopnode.governance.procedure.rpc_schemas import WithdrawProposal
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.governance.schemas import ProposalStateName

@@ -13,18 +13,18 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.accounts import audit
-from coopnode.accounts.permissions import Role
 from coopnode.accounts.rpc_schemas import AddUser, ListAuditEntries, ListUsers, RemoveUser, SetUser
 from coopnode.common.errors import NotFoundError
+from coopnode.common.permissions import Role
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.modules.goal_rooms.shop import NEW_GOAL_PATH
 from coopnode.node.notifications import security
 from coopnode.node.rpc_schemas import LoginLink
 from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings
+from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import ListPaymentMethods
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.users import PasskeyRow
-from coopnode.web.admin.order_forms import get_required_permission
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.shutdown import ShutdownController
@@ -231,7 +231,7 @@ async def test_stolen_session_cannot_change_credentials_or_bank_details(owner: A
         "/admin/payments": {"kind": "transfer", "iban": IBAN},
         "/admin/invoice-settings": {"iban": IBAN},
         "/admin/treasury/direct-debit/setup": {"creditor_iban": IBAN},
-        "/admin/propose": {"kind": "spend", "payee": "Mallory"},
+        "/admin/propose": {"kind": "spend", "payee": "Mallory", "amount": "9", "currency": "EUR", "to": "Mallory"},
         "/admin/users": {"username": "mallory", "role": "owner"},
     }.items():
         prompt = await submit(thief, path, **fields)
@@ -377,7 +377,7 @@ async def test_only_an_owner_changes_the_iban_on_invoices(node: RunningNode) -> 
     ],
 )
 def test_order_actions_need_their_own_permission(side: str, action: str, permission: str) -> None:
-    assert get_required_permission(side, action) == permission
+    assert SubmitOrderAction("", action, side=side).list_permissions()[0] == permission
 
 
 async def test_only_an_owner_moves_to_a_successor(node: RunningNode) -> None:
@@ -467,9 +467,9 @@ async def test_audit_log_says_who_did_what_and_nothing_else(owner: AdminSession)
     assert [(entry.actor, entry.action, entry.target, entry.outcome) for entry in reversed(entries)] == [
         ("owner", "login.link", "/login", "ok"),
         ("owner", "account.set_password", "/admin/account/password", "ok"),
-        ("ben", "inventory.set_quantity", "/admin/stock/quantity sku=h", "failed"),
-        ("ben", "guests.erase_guest", "/admin/guests/erase", "denied"),
-        ("owner", "guests.erase_guest", "/admin/guests/erase", "failed"),
+        ("ben", "stock.set", "/admin/stock/quantity sku=h", "failed"),
+        ("ben", "guest.erase", "/admin/guests/erase", "denied"),
+        ("owner", "guest.erase", "/admin/guests/erase", "failed"),
         ("owner", "login.password", "/login", "failed"),
     ]
     for query, count in {

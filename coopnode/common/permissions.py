@@ -1,4 +1,4 @@
-"""Permissions and roles. Admin routes require a permission, and API token scopes are the same permissions."""
+"""Permissions and roles. Operations and admin routes require a permission; API token scopes are the same."""
 
 from __future__ import annotations
 
