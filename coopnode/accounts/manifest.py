@@ -2,4 +2,6 @@
 
 from coopnode.common.features import Manifest
 
-MANIFEST = Manifest("coopnode.accounts", operations={"users": ["user"], "audit": ["user"]})
+MANIFEST = Manifest(
+    "coopnode.accounts", operations={"users": ["user"], "audit": ["user"], "buyers.personal_data": ["guest"]}
+)

@@ -1,8 +1,7 @@
-"""The jobs that post webhooks, and cXML documents to procurement systems. A repeated attempt has the same ID."""
+"""The job that posts webhooks. A repeated attempt has the same ID."""
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import replace
 from http import HTTPStatus
 
@@ -14,7 +13,6 @@ from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.keystore import SecretDecryptionError
 from coopnode.integrations.deliveries import RETRY_DELAYS_S, SignedRequest, build_request
-from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, open_client
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
@@ -22,10 +20,8 @@ from coopnode.storage.tables.webhooks import WEBHOOK_JOB, decode_event
 
 with lazy_imports():
     from coopnode.integrations import webhooks
-    from coopnode.modules.punchout import connections, notices
 
 REQUEST_TIMEOUT_S = 15.0
-MAX_RESPONSE_BYTES = 64 * 1024
 PAUSE_CHECK_MS = 300_000
 
 
@@ -37,7 +33,7 @@ async def _send_webhook(host: NodeHost, job: JobRow) -> JobResult:
         request = await host.read(build_request, host.context, endpoint, decode_event(job))
     except SecretDecryptionError:
         return JobResult(Message("The secret was encrypted with keys that have been replaced. Rotate it."))
-    result, _body = await _post(host, request, webhooks.get_address_policy(host.context.config, request.url))
+    result, _body = await post_request(host, request, webhooks.get_address_policy(host.context.config, request.url))
     if result.response_status == HTTPStatus.GONE:
         await host.write(_pause_endpoint, endpoint.name)
     return result
@@ -48,13 +44,7 @@ def _pause_endpoint(tx: Transaction, name: str) -> None:
         tx.webhooks.save_endpoint(replace(endpoint, is_paused=1))
 
 
-async def _send_document(host: NodeHost, job: JobRow) -> JobResult:
-    request = await host.read(notices.build_request, host.context, job)
-    result, body = await _post(host, request, connections.OUTBOUND_POLICY, MAX_RESPONSE_BYTES)
-    return result if result.cause else await asyncio.to_thread(notices.check_response, body)
-
-
-async def _post(
+async def post_request(
     host: NodeHost, request: SignedRequest, policy: AddressPolicy, max_body_bytes: int = 0
 ) -> tuple[JobResult, bytes]:
     """Return the result, which has no text from the receiver, who could quote the order, and the start of the body."""
@@ -84,13 +74,4 @@ async def _post(
     return JobResult(cause, next_ms=next_ms, response_status=status), b""
 
 
-JOB_KINDS = (
-    JobKind(WEBHOOK_JOB, Message("Webhook"), _send_webhook, RETRY_DELAYS_S, keeps_log=True),
-    JobKind(
-        PUNCHOUT_JOB,
-        Message("PunchOut document"),
-        _send_document,
-        RETRY_DELAYS_S,
-        discard=lambda tx, _context, job: tx.table(PunchOutTable).delete_document(job.subject_id, job.key),
-    ),
-)
+JOB_KINDS = (JobKind(WEBHOOK_JOB, Message("Webhook"), _send_webhook, RETRY_DELAYS_S, keeps_log=True),)

@@ -12,6 +12,6 @@ MANIFEST = Manifest(
     },
     jobs={
         "notifications.delivery": ["alert", "email", "notification_email", "notification_webhook", "sign_in_email"],
-        "http_jobs": ["punchout", "webhook"],
+        "http_jobs": ["webhook"],
     },
 )

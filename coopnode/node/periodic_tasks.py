@@ -1,4 +1,4 @@
-"""Periodic background tasks: standing orders, treasury totals, countersignatures and the deletion of expired data.
+"""Periodic background tasks: treasury totals, countersignatures and the deletion of expired data.
 
 Work is done in small batches so that it never blocks the writer thread, and is redone if lost in a crash.
 """
@@ -12,25 +12,20 @@ from coopnode.accounts import audit
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.core.supervision import TaskWork, idle, repeat, report_progress
+from coopnode.core.supervision import TaskWork, idle, repeat
 from coopnode.governance import countersignatures
 from coopnode.integrations import idempotency
-from coopnode.modules.punchout.tables import PunchOutTable
-from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.storage import Transaction
 from coopnode.treasury import totals
 
 with lazy_imports():
     from coopnode.moderation import reports
-    from coopnode.modules.standing_orders import scheduler
 
 
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
 MAINTENANCE_INTERVAL_S = 300.0
 MAX_MEMBERS_PER_BATCH = 10
 """Number of members whose treasury totals are updated in one transaction, which takes about 50 ms."""
-MAX_STANDING_ORDERS_PER_RUN = 100
 
 
 def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
@@ -43,12 +38,14 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     async def expire_audit_log() -> None:
         await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))
 
+    async def expire_idempotency_keys() -> None:
+        await host.write(lambda tx: idempotency.purge_expired(tx, context.env.now_ms()))
+
     return [
         ("treasury totals", partial(update_treasury_totals, host)),
-        ("standing orders", repeat(IDLE_INTERVAL_S, partial(run_standing_orders, host))),
         ("countersignatures", repeat(MAINTENANCE_INTERVAL_S, countersign)),
         ("audit log expiry", repeat(MAINTENANCE_INTERVAL_S, expire_audit_log)),
-        ("integration expiry", repeat(MAINTENANCE_INTERVAL_S, lambda: host.write(_expire_integration_data, context))),
+        ("integration expiry", repeat(MAINTENANCE_INTERVAL_S, expire_idempotency_keys)),
         ("report expiry", repeat(MAINTENANCE_INTERVAL_S, lambda: host.write(_erase_expired_reports, context))),
     ]
 
@@ -62,23 +59,5 @@ async def update_treasury_totals(host: NodeHost, sleep: Callable[[float], Awaita
         await sleep(BUSY_INTERVAL_S if outdated_count else IDLE_INTERVAL_S)
 
 
-async def run_standing_orders(host: NodeHost) -> None:
-    """Send the standing orders' due notices and orders, each in a transaction of its own."""
-    context = host.context
-
-    def list_due(tx: Transaction) -> list[bytes]:
-        restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
-        return tx.table(StandingOrderTable).list_due(context.env.now_ms(), restored_ms, MAX_STANDING_ORDERS_PER_RUN)
-
-    for standing_id in await host.read(list_due):
-        await scheduler.process_standing_order(host, standing_id)
-        report_progress()
-
-
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
     return reports.erase_expired_reports(tx, context) if tx.meta.has_feature_data() else 0
-
-
-def _expire_integration_data(tx: Transaction, context: NodeContext) -> None:
-    idempotency.purge_expired(tx, context.env.now_ms())
-    tx.table(PunchOutTable).delete_sessions(context.env.now_ms())

@@ -173,6 +173,7 @@ class NodeRuntime:
             ("message delivery", self.delivery_loop.run),
             ("images", partial(image_gc.run_image_gc, self)),
             *periodic_tasks.list_periodic_tasks(self),
+            ("module services", repeat(periodic_tasks.IDLE_INTERVAL_S, self.services.update)),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
         )
         for name, work in tasks:

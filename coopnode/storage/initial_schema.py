@@ -618,17 +618,6 @@ CREATE TABLE offers (
 ) STRICT;
 CREATE INDEX offers_by_request ON offers (request_thread);
 
--- Requests for quotation that this member or a company has sent, one row per seller.
-CREATE TABLE sent_rfqs (
-    thread BLOB PRIMARY KEY,
-    rfq_id BLOB NOT NULL,
-    account_id INTEGER NOT NULL,
-    requester TEXT NOT NULL,
-    created_at_ms INTEGER NOT NULL,
-    purchase_id BLOB
-) STRICT;
-CREATE INDEX sent_rfqs_by_account ON sent_rfqs (account_id, created_at_ms);
-
 -- The places that sales take on this member's delivery and pickup days.
 CREATE TABLE delivery_bookings (
     thread BLOB PRIMARY KEY,

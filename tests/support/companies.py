@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import registration, users
+from coopnode.modules.companies import registration
 from coopnode.modules.companies.registration import CompanyDetails
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyUserRow
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
@@ -41,7 +41,7 @@ def add_company_user(
 ) -> int:
     """Add a user to a company and return their ID."""
     user = get_user(tx, context, email)
-    users.join_company(
-        tx, user, CompanyUserRow(company.account_id, email, roles, order_limit_minor, monthly_limit_minor, "en")
+    tx.table(CompanyTable).save_user(
+        CompanyUserRow(company.account_id, email, roles, order_limit_minor, monthly_limit_minor, "en", user.user_id)
     )
     return user.user_id

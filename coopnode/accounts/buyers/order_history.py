@@ -9,7 +9,6 @@ from dataclasses import replace
 from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies.tables import CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders import loading
@@ -31,10 +30,6 @@ def add_checkouts(
     left_out: list[str] = []
     if tx.buyer_users.get(user.user_id) is None:  # deleted since the request began
         return list(access_tokens)
-    if (
-        place := tx.table(CompanyTable).get_user(user.user_id)
-    ) is not None:  # guest orders are private, not the company's
-        user = replace(user, account_id=place.personal_account_id or 0)
     for token in access_tokens:
         try:
             first = checkout.list_checkout_orders(tx, token, guests_only=True)[0]

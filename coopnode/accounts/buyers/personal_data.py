@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import replace
 
+import msgspec
 from msgspec import Struct
 
+from coopnode.accounts import hooks
 from coopnode.accounts.buyers import order_history, saved_details
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import NotFoundError
+from coopnode.common.email_addresses import parse_email
+from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import users as company_users
-from coopnode.modules.companies.company_users import leave_companies
-from coopnode.modules.companies.tables import CompanyTable
+from coopnode.core.rpc import mutation
+from coopnode.moderation import reports
 from coopnode.modules.shopping import models as shopping_models
-from coopnode.modules.standing_orders.operations import list_standing_orders
-from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders, StandingOrderView
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
-from coopnode.sales.cart import checkout
+from coopnode.sales.cart import checkout, guest_retention
 from coopnode.sales.cart.checkout import CheckoutOrderView
+from coopnode.sales.guests import hooks as guest_hooks
+from coopnode.sales.guests.hooks import Erasure
+from coopnode.sales.guests.rpc_schemas import ErasedGuestData, EraseGuestData
+from coopnode.sales.orders import loading
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
@@ -28,18 +31,6 @@ from coopnode.storage.tables.orders import OrderRow
 
 _CLOSED_STATUSES = (OrderStatus.RECEIVED, OrderStatus.COMPLETED, OrderStatus.REJECTED, OrderStatus.CANCELED)
 _SETTLED_PAYMENT_STATUSES = ("", "paid", "refunded")
-
-
-class CompanyMembershipExport(Struct):
-    """What a company account stores about one of its users. The orders themselves are the company's."""
-
-    name: str
-    roles: list[str]
-    order_limit_minor: int | None
-    monthly_limit_minor: int | None
-    requested: list[str]
-    """Purchase order numbers, as is `decided`."""
-    decided: list[str]
 
 
 class AccountExport(Struct):
@@ -55,29 +46,16 @@ class AccountExport(Struct):
     shopping_lists: dict[str, str]
     """The text of each list, by name."""
     orders: list[CheckoutOrderView]
-    company: CompanyMembershipExport | None
-    standing_orders: list[StandingOrderView]
 
 
-def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> AccountExport:
-    """Return a user's data."""
-    catalog, orders, company = CatalogReader(tx, context), [], None
-    if (access := company_users.find_access(tx, user.user_id)) is not None:
-        user = replace(user, account_id=access.user.personal_account_id or 0)
-        purchases = tx.table(CompanyTable).list_purchases(access.company.account_id)
-        company = CompanyMembershipExport(
-            access.company.name,
-            [str(role.name).lower() for role in access.user.roles],
-            access.user.order_limit_minor,
-            access.user.monthly_limit_minor,
-            [row.purchase_order_number for row in purchases if row.requester == user.email],
-            [row.purchase_order_number for row in purchases if row.decided_by == user.email],
-        )
+def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
+    """Return a user's data: the fields of `AccountExport`, and those of the modules."""
+    catalog, orders = CatalogReader(tx, context), []
     for token in order_history.list_access_tokens(tx, context, user.account_id):
         with suppress(NotFoundError):
             orders += checkout.build_checkout_views(tx, context, catalog, token, guests_only=True)
     lists = tx.buyer_accounts.list_lists(user.account_id)
-    return AccountExport(
+    export = AccountExport(
         user.email,
         user.name,
         user.phone,
@@ -87,9 +65,9 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
         list(saved_details.list_addresses(tx, user.account_id).values()),
         {row.name: shopping_models.decode_list_link(row.encoded).text for row in lists},
         orders,
-        company,
-        list_standing_orders(tx, context, ListStandingOrders(), user.user_id).standing_orders,
     )
+    parts = msgspec.structs.asdict(export), *hooks.export_personal_data.run_with_disabled(tx, context, user)
+    return {name: value for part in parts for name, value in part.items()}
 
 
 def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[str]:
@@ -99,7 +77,7 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
     user leaves the company, which keeps its records. Raises InvalidInputError for its last administrator.
     """
     user = tx.buyer_users.get(user_id)
-    if user is None or (user := leave_companies(tx, context, user.email)) is None:
+    if user is None:
         return []
     account_id = user.account_id
     mailbox, open_tokens = MessageBox(tx, context), []
@@ -109,9 +87,35 @@ def delete_account(tx: Transaction, context: NodeContext, user_id: int) -> list[
             checkout.erase_checkout(mailbox, rows)
         else:
             open_tokens.append(token)
-    tx.buyer_users.delete_account(account_id)
+    guest_retention.erase_records(mailbox, Erasure([account_id], email=user.email))
     return open_tokens
 
 
 def _is_finished(order: OrderRow) -> bool:
     return order.status in _CLOSED_STATUSES and order.payment_status in _SETTLED_PAYMENT_STATUSES
+
+
+def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGuestData) -> ErasedGuestData:
+    """Erase the account, checkouts, rooms and reports with this address. Raises NotFoundError if none."""
+    email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
+    checkouts = [
+        orders
+        for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
+        if not guest_hooks.find_business_checkout.run_until_result(tx, orders[0].cart_id)
+        and any(loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
+    ]
+    report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
+    address = parse_email(request.email).lower()
+    user = tx.buyer_users.find(address)
+    erasure = Erasure([user.account_id] if user else [], email=address, includes_guest_data=True)
+    counts = guest_retention.erase_records(mailbox, erasure)
+    if not (user or checkouts or report_ids or counts):
+        raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
+    for orders in checkouts:
+        checkout.erase_checkout(mailbox, orders)
+    for report_id in report_ids:
+        reports.erase_report(tx, report_id)
+    return ErasedGuestData(len(checkouts), counts["rooms"], len(report_ids))
+
+
+OPERATIONS = (mutation(EraseGuestData, erase_guest_by_email),)

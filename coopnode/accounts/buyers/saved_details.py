@@ -5,14 +5,13 @@ from __future__ import annotations
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping.tables import ShoppingListRow
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 
-MAX_ADDRESSES, MAX_COMPANY_SITES, MAX_LISTS = 10, 200, 30
+MAX_ADDRESSES, MAX_SHARED_ADDRESSES, MAX_LISTS = 10, 200, 30
 MAX_SHARED_LISTS = 200
 MAX_LIST_NAME_CHARS, MAX_LIST_CHARS = 100, 20_000
 
@@ -39,7 +38,7 @@ def save_address(
     """Replace the address with *address_id*, or add it if there is no such address. Raises InvalidInputError."""
     address, saved = check_address(address), list_addresses(tx, account_id)
     if address_id not in saved:
-        limit = MAX_ADDRESSES if tx.table(CompanyTable).get(account_id) is None else MAX_COMPANY_SITES
+        limit = MAX_ADDRESSES if tx.buyer_users.is_personal(account_id) else MAX_SHARED_ADDRESSES
         if len(saved) >= limit:
             raise InvalidInputError("You can save up to {limit} addresses. Delete one first.", limit=limit)
         address_id = max(saved, default=0) + 1
@@ -56,7 +55,7 @@ def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms:
     encoded = shopping_models.encode_list_link(shopping_list)
     if max(len(encoded), len(shopping_list.text)) > MAX_LIST_CHARS:
         raise InvalidInputError("This list is too long to save. Shorten it first.")
-    limit = MAX_LISTS if tx.table(CompanyTable).get(account_id) is None else MAX_SHARED_LISTS
+    limit = MAX_LISTS if tx.buyer_users.is_personal(account_id) else MAX_SHARED_LISTS
     if len({name, *(row.name for row in tx.buyer_accounts.list_lists(account_id))}) > limit:
         raise InvalidInputError("You can save up to {limit} lists. Delete one first.", limit=limit)
     tx.buyer_accounts.save_list(account_id, ShoppingListRow(name, encoded, now_ms))

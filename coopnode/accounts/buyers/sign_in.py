@@ -10,11 +10,12 @@ import hashlib
 import hmac
 from dataclasses import dataclass, replace
 
+from coopnode.accounts import hooks
+from coopnode.accounts.hooks import BusinessBuyer
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies.users import CompanyAccess, find_access
 from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
@@ -42,13 +43,13 @@ class BuyerSession:
     user: BuyerUserRow
     is_fresh: bool
     """Whether the user signed in within `FRESH_MS`."""
-    access: CompanyAccess | None = None
-    """The company that the user buys for, if any. Its account is then `user.account_id`."""
+    business: BusinessBuyer | None = None
+    """The organization that the user buys for, if any."""
 
     @property
-    def personal_account_id(self) -> int:
-        """The account of the user's private orders."""
-        return self.user.account_id if self.access is None else self.access.user.personal_account_id or 0
+    def buying_account_id(self) -> int:
+        """The account to which the user's next checkout belongs."""
+        return (self.business or self.user).account_id
 
 
 def request_link(tx: Transaction, context: NodeContext, email: str, language: str, next_path: str) -> None:
@@ -115,7 +116,15 @@ def find_session(tx: Transaction, context: NodeContext, token: str) -> BuyerSess
     user, age_ms = tx.buyer_users.get(row[0]), context.env.now_ms() - row[1]
     if user is None or age_ms > SESSION_MAX_AGE_MS:
         return None
-    return BuyerSession(token, user, age_ms <= FRESH_MS, find_access(tx, user.user_id))
+    business = hooks.find_business.run_until_result(tx, context, token, user)
+    return BuyerSession(token, user, age_ms <= FRESH_MS, business)
+
+
+def find_business(tx: Transaction, context: NodeContext, token: str) -> BusinessBuyer | None:
+    """Return the organization for which the holder of a buyer's cookie buys. They need not be signed in."""
+    if session := find_session(tx, context, token):
+        return session.business
+    return hooks.find_business.run_until_result(tx, context, token, None) if token else None
 
 
 def end_session(tx: Transaction, token: str) -> None:

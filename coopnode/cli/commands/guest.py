@@ -6,13 +6,12 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.features import Providers
 from coopnode.sales.guests.rpc_schemas import (
     BlockBuyer,
-    CloseCompany,
     EraseGuestData,
     GetGuestSettings,
     GuestSettingsView,
-    ListCompanies,
     SetGuestLimits,
 )
 
@@ -92,39 +91,6 @@ def erase_guest(state: CliContext, email: str, *, as_json: bool) -> None:
         )
 
 
-@guest.command("companies")
-@json_option
-@with_examples("coopnode guest companies")
-@pass_state
-def list_companies(state: CliContext, *, as_json: bool) -> None:
-    """List the company accounts on your site."""
-    hosted = state.execute(ListCompanies())
-    if as_json:
-        output.print_json(hosted)
-    elif not hosted.companies:
-        output.print_line("No company has an account on your site.")
-    else:
-        rows = [(row.name, ", ".join(row.administrators), row.purchase_count, row.id) for row in hosted.companies]
-        output.print_table(("Company", "Administrators", ">Purchases", "ID"), rows)
-
-
-@guest.command("close-company")
-@click.argument("company_id")
-@json_option
-@with_examples("coopnode guest close-company COMPANY_ID")
-@pass_state
-def close_company(state: CliContext, company_id: str, *, as_json: bool) -> None:
-    """Delete a company account from your site, with its key and history.
-
-    Ask its administrators to export it first. Its open orders are not canceled.
-    """
-    hosted = state.execute(CloseCompany(company_id))
-    if as_json:
-        output.print_json(hosted)
-    else:
-        output.print_line("Closed the company account.")
-
-
 def _print_settings(settings: GuestSettingsView, *, as_json: bool) -> None:
     if as_json:
         output.print_json(settings)
@@ -135,3 +101,7 @@ def _print_settings(settings: GuestSettingsView, *, as_json: bool) -> None:
     output.print_line(f"Days until expiry: {limits.payment_days} if unpaid, {limits.pickup_days} if not picked up.")
     blocked = ", ".join(f"{entry.name} ({entry.kind})" for entry in settings.blocked)
     output.print_line(f"Blocked buyers: {blocked or 'none'}")
+
+
+for _command in Providers[click.Command]("guest_command").load_all():
+    guest.add_command(_command)

@@ -1,8 +1,7 @@
 """Company accounts: buyer accounts with several users, roles, spending limits and approval.
 
-While a buyer belongs to a company, their `account_id` is the company's, so its addresses (delivery sites) and lists are
-shared. Every order leaves through `purchases.submit_purchase`. The company signs it with its own key, so that sellers
-recognize the company on any node.
+A company has a buyer account of its own, whose addresses (delivery sites) and lists its users share. Every order leaves
+through `purchases.submit_purchase`. The company signs it with its own key, so that sellers recognize it on any node.
 """
 
 from coopnode.common.features import Module
@@ -14,4 +13,23 @@ MODULE = Module(
     description=Message("Companies buy on your site with several users, budgets and approvals."),
     requires=["trade_accounts"],
     operations={"operations": ["guest"]},
+    hooks={
+        "hooks": [
+            "find_business",
+            "find_business_checkout",
+            "export_personal_data",
+            "erase_personal_data",
+            "list_retained_records",
+            "list_obligations",
+        ]
+    },
+    routes={"account_pages.routes": ["/account/company"]},
+    admin_routes={"admin": ["/admin/guests/close-company"]},
+    providers={
+        "checkout": {"company": "checkout:PurchaseForm"},
+        "guest_command": {"companies": "cli:list_companies", "close-company": "cli:close_company"},
+        "local_companies": {"companies": "suppliers:find_company"},
+    },
+    panels=["account_orders", "checkout_status", "guest_settings"],
+    entry_panels=["account_tabs", "quick_order"],
 )

@@ -8,6 +8,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyRow
+from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.protocol.crypto import keys
 
 _LABEL = "company key"
@@ -45,3 +46,13 @@ def _decrypt_seed(context: NodeContext, encrypted: bytes) -> bytes:
             status=503,
             code="no_company_key",
         ) from None
+
+
+def load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCredentials:
+    """Return what this node needs to speak for a company. Raises NodeError."""
+    return CompanyCredentials(
+        company.customer_id,
+        load_company_seed(context, company),
+        company.home_sequence,
+        load_transfer_seed(context, company),
+    )

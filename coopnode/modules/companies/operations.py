@@ -6,8 +6,8 @@ from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.companies import transfer, users
+from coopnode.modules.companies.rpc_schemas import CloseCompany, HostedCompanies, HostedCompany, ListCompanies
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
-from coopnode.sales.guests.rpc_schemas import CloseCompany, HostedCompanies, HostedCompany, ListCompanies
 from coopnode.storage import Transaction
 
 

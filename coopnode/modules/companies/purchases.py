@@ -1,14 +1,14 @@
 """The one way in which a company orders: check the role and the limits, then order or ask for approval.
 
 An approval covers each seller's total as the requester saw it. That total becomes the order's price limit, so a seller
-who now asks for more gets no order until the new price is accepted as well (`accept_change`).
+who now asks for more gets no order until the new price is accepted as well (`CompanyCheckout`).
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -21,11 +21,10 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_money
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import registration, spend, users
+from coopnode.modules.companies import company_keys, notifications, registration, spend, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout
@@ -67,6 +66,38 @@ class PurchaseRequest(Struct, frozen=True):
             if draft.price_limit is not None:
                 totals[draft.price_limit.currency] += max(draft.price_limit.max_total_minor, 0)
         return dict(totals)
+
+
+@dataclass(frozen=True, slots=True)
+class CompanyCheckout:
+    """A purchase as the order pages see it: a `BusinessCheckout`."""
+
+    row: PurchaseRow
+
+    @property
+    def path(self) -> str:
+        """The purchase's page."""
+        return f"{ORDERS_PATH}/{self.row.number}"
+
+    def can_view(self, tx: Transaction, user_id: int) -> bool:
+        """Return whether a buyer belongs to the company and may see the purchase."""
+        access = users.find_access(tx, user_id)
+        return access is not None and can_view(access, self.row)
+
+    def authorize_change(self, tx: Transaction, context: NodeContext, user_id: int) -> None:
+        """Raise NodeError unless the user may accept a quote or amendment that the purchase did not cover.
+
+        An approver may, except for their own purchase. The requester may if the new total needs no approval.
+        """
+        access = users.require_access(tx, user_id, CompanyRole.APPROVER | CompanyRole.REQUESTER)
+        if not can_view(access, self.row):
+            raise NotFoundError("Order not found.")
+        if self.row.requester != access.user.email:
+            users.require_access(tx, user_id, CompanyRole.APPROVER)
+            return
+        totals = _sum_proposed_totals(MessageBox(tx, context), self.row)
+        if list_approval_reasons(tx, context, access, totals, self.row.cost_center, self.row):
+            raise NodeError("Another approver must decide on your own request.", status=403, code="own_request")
 
 
 def get_site(tx: Transaction, account_id: int, site_id: int = 0) -> PostalAddress:
@@ -209,33 +240,6 @@ def decide_purchase(
     return purchase
 
 
-def accept_change(
-    tx: Transaction,
-    context: NodeContext,
-    user_id: int,
-    number: int,
-    thread_id: str,
-    kind: OrderEventKind,
-    fields: Mapping[str, Any],
-) -> None:
-    """Accept a seller's quote (PLACE_ORDER) or amendment (ACCEPT_AMENDMENT) that the purchase did not cover.
-
-    An approver may, except for their own purchase. The requester may if the new total needs no approval. *fields* are
-    those of `checkout.submit_buyer_event`. Raises NodeError.
-    """
-    access = users.require_access(tx, user_id, CompanyRole.APPROVER | CompanyRole.REQUESTER)
-    purchase = require_purchase(tx, access, number)
-    access_token = get_access_token(context, purchase)
-    if purchase.requester != access.user.email:
-        users.require_access(tx, user_id, CompanyRole.APPROVER)
-    else:
-        totals = _sum_proposed_totals(MessageBox(tx, context), purchase)
-        reasons = list_approval_reasons(tx, context, access, totals, purchase.cost_center, purchase)
-        if reasons:
-            raise NodeError("Another approver must decide on your own request.", status=403, code="own_request")
-    return checkout.submit_buyer_event(tx, context, access_token, thread_id, kind, fields, is_approved=True)
-
-
 def can_view(access: CompanyAccess, purchase: PurchaseRow) -> bool:
     """Return whether a user may see a purchase. A mere requester sees only their own."""
     is_entitled = purchase.requester == access.user.email or access.has_role(~CompanyRole.REQUESTER)
@@ -318,7 +322,7 @@ def _send_orders(tx: Transaction, context: NodeContext, company: CompanyRow, pur
         _build_customer(company, purchase.requester, request),
         {"country": company.country, **request.request_fields, "purchase_order_number": purchase.purchase_order_number},
         verified_email=purchase.requester,
-        company=company,
+        company_seed=company_keys.load_company_seed(context, company),
     )
     return purchase
 
@@ -340,7 +344,7 @@ def _request_approval(tx: Transaction, context: NodeContext, access: CompanyAcce
     subject = Message("Approval needed: {number}", number=purchase.purchase_order_number)
     text = Message("{email} asks you to approve an order of {total}:", email=purchase.requester, total=total or "?")
     for approver in approvers:
-        users.queue_email(tx, context, approver, subject, text, f"{ORDERS_PATH}/{purchase.number}")
+        notifications.queue_email(tx, context, approver, subject, text, f"{ORDERS_PATH}/{purchase.number}")
 
 
 def _notify_requester(tx: Transaction, context: NodeContext, purchase: PurchaseRow) -> None:
@@ -352,7 +356,7 @@ def _notify_requester(tx: Transaction, context: NodeContext, purchase: PurchaseR
         text = Message("{email} has rejected your request. Nothing was ordered:", email=purchase.decided_by)
     for user in users.list_active_users(tx, purchase.account_id):
         if user.email == purchase.requester:
-            users.queue_email(tx, context, user, subject, text, f"{ORDERS_PATH}/{purchase.number}")
+            notifications.queue_email(tx, context, user, subject, text, f"{ORDERS_PATH}/{purchase.number}")
 
 
 def _iter_month_spend(tx: Transaction, company: CompanyRow, month: str) -> Iterator[tuple[PurchaseRow, int]]:

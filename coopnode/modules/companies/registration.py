@@ -59,7 +59,9 @@ def register_company(
         context.env.now_ms(),  # so that importing an old export still gives a higher number than any before
     )
     company = save_details(tx, company_keys.set_transfer_key(context, company), details)
-    users.join_company(tx, user, CompanyUserRow(company.account_id, user.email, users.ALL_ROLES, language=get_locale()))
+    tx.table(CompanyTable).save_user(
+        CompanyUserRow(company.account_id, user.email, users.ALL_ROLES, language=get_locale(), user_id=user_id)
+    )
     if seed is None:
         saved_details.save_address(tx, company.account_id, get_details(company).address)
     return company

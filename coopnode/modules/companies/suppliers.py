@@ -3,19 +3,63 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 
 import msgspec
 
+from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import registration, users
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow
+from coopnode.modules.companies.company_keys import load_credentials
+from coopnode.modules.companies.notifications import notify_administrators
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable
 from coopnode.modules.trade_accounts import accounts, operations
-from coopnode.modules.trade_accounts.accounts import load_credentials
+from coopnode.modules.trade_accounts.local_companies import LocalCompany
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType
+from coopnode.sales.guests import emails
 from coopnode.storage import Transaction
+
+SUPPLIERS_PATH = f"{users.COMPANY_PATH}/suppliers"
+_LINK_TEXT = Message("See your suppliers, terms and balances:")
+
+
+class _LocalCompany:
+    def __init__(self, mailbox: MessageBox, company: CompanyRow) -> None:
+        self._mailbox, self._company, self.transfer_key = mailbox, company, company.transfer_key
+        self._notify_administrators = partial(notify_administrators, mailbox.tx, mailbox.context, company.account_id)
+
+    def announce_key(self, seller: bytes) -> None:
+        accounts.announce_move(self._mailbox, seller, load_credentials(self._mailbox.context, self._company))
+
+    def report_import(self, site_name: str) -> None:
+        text = Message(
+            "An export of your company account was imported on the site of {name}. If you did not intend to move "
+            "there, replace the company's key:",
+            name=site_name,
+        )
+        subject = Message("Your company account was imported on another site")
+        self._notify_administrators(subject, text)
+
+    def report_move(self, subject: Message) -> None:
+        self._notify_administrators(subject, _LINK_TEXT, SUPPLIERS_PATH)
+
+    def report_terms(self, subject: Message) -> None:
+        tx, roles = self._mailbox.tx, CompanyRole.ADMINISTRATOR | CompanyRole.ACCOUNTS_PAYABLE
+        for user in users.list_active_users(tx, self._company.account_id, roles):
+            with i18n.use_locale(user.language):
+                texts = subject.translate(), f"{subject.translate()} {_LINK_TEXT.translate()}"
+            email = emails.QueuedEmail(user.email, user.language, *texts, SUPPLIERS_PATH)
+            emails.queue_email(tx, self._mailbox.context, email)
+
+
+def find_company(mailbox: MessageBox, customer_id: bytes) -> LocalCompany | None:
+    """Return a company as its trade accounts see it, or None if it is not on this node."""
+    company = mailbox.tx.table(CompanyTable).find(customer_id)
+    return None if company is None else _LocalCompany(mailbox, company)
 
 
 def apply_to_sellers(

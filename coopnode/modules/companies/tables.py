@@ -9,13 +9,6 @@ from typing import Any
 from coopnode.storage.module_table import ModuleTable
 
 _COMPANY_TABLES = ("companies", "company_users", "company_cost_centers", "company_purchases", "company_past_orders")
-_INTEGRATION_TABLES = (
-    "punchout_connections",
-    "punchout_sessions",
-    "punchout_orders",
-    "punchout_documents",
-    "sent_rfqs",
-)
 
 
 class CompanyRole(IntFlag):
@@ -78,8 +71,6 @@ class CompanyUserRow:
     language: str = ""
     user_id: int | None = None
     """None until the invitation is accepted."""
-    personal_account_id: int | None = None
-    """The user's own buyer account, which colleagues never see and which the user returns to on leaving."""
     invited_by: int | None = None
     """The user who last set the roles. An invitation ends with that user's rights."""
     has_punchout_secret: int = 0
@@ -136,10 +127,9 @@ class CompanyTable(ModuleTable):
         return [CompanyRow(*row) for row in self._db.execute("SELECT * FROM companies ORDER BY name, account_id")]
 
     def delete(self, account_id: int) -> None:
-        """Delete what this class stores for a company, its PunchOut data and its requests for quotation."""
-        for table in (*_COMPANY_TABLES, *_INTEGRATION_TABLES):
+        """Delete what this class stores for a company."""
+        for table in _COMPANY_TABLES:
             self._db.execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
-        self._db.execute("DELETE FROM jobs WHERE kind = 'punchout' AND destination = ?", (str(account_id),))
 
     # Users
 
@@ -154,6 +144,10 @@ class CompanyTable(ModuleTable):
     def list_users(self, account_id: int) -> list[CompanyUserRow]:
         """Return a company's users and invitations, by email address."""
         return self._select_users("account_id = ?", account_id)
+
+    def list_user_ids(self) -> list[int]:
+        """Return the buyers who belong to any company."""
+        return [row[0] for row in self._db.execute("SELECT user_id FROM company_users WHERE user_id IS NOT NULL")]
 
     def list_invitations(self, email: str) -> list[CompanyUserRow]:
         """Return the open invitations to an address."""
@@ -239,5 +233,3 @@ class CompanyTable(ModuleTable):
             " || decided_by || comment) + 100), 0) FROM company_purchases WHERE length(encrypted_token) = 0",
         )
         return sum(int(self._db.execute(sql).fetchone()[0]) for sql in queries)
-
-    # Email

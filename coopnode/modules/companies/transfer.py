@@ -9,10 +9,11 @@ from __future__ import annotations
 import hashlib
 import re
 from collections import defaultdict
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 from msgspec import Meta, Raw, Struct
@@ -22,11 +23,11 @@ from coopnode.accounts.buyers import saved_details
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys, purchases, registration, spend, suppliers, users
-from coopnode.modules.companies.company_users import release_user
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.purchases import PurchaseRequest
 from coopnode.modules.companies.registration import CompanyDetails
@@ -40,19 +41,18 @@ from coopnode.modules.companies.tables import (
     PurchaseStatus,
 )
 from coopnode.modules.companies.users import MAX_USERS
-from coopnode.modules.standing_orders import operations as standing_orders
-from coopnode.modules.standing_orders.models import StandingOrder
-from coopnode.modules.standing_orders.operations import MAX_PER_BUSINESS
-from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.modules.trade_accounts.accounts import announce_import, load_credentials
+from coopnode.modules.trade_accounts.accounts import announce_import
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.encoding import check_value_count
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_ORDER_LINES
-from coopnode.sales.cart import checkout
+from coopnode.sales.cart import checkout, guest_retention
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.guests.hooks import Erasure
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
 
 MAGIC = b"coopnode company account v1\n"
 MAX_ARCHIVE_VALUES = 2_000_000
@@ -63,7 +63,7 @@ MAX_ARCHIVE_MIB = 100
 MAX_ARCHIVE_BYTES = MAX_ARCHIVE_MIB * 2**20
 MAX_IMPORTED_BYTES = 20 * MAX_ARCHIVE_BYTES
 """Limit for all companies together, since anyone can import one."""
-_ALL = 2**31 - 1
+MAX_STANDING_ORDERS = 200
 _Time = Annotated[int, Meta(ge=0, le=2**42)]
 _Seed = Annotated[bytes, Meta(min_length=keys.SEED_BYTES, max_length=keys.SEED_BYTES)]
 _Text = Annotated[str, Meta(max_length=purchases.MAX_NOTE_CHARS)]
@@ -73,6 +73,20 @@ _Json = Annotated[bytes, Meta(max_length=2**20)]
 _ArchivedOrder = tuple[CompanyOrder, dict[str, bytes]]
 _split_fields = msgspec.msgpack.Decoder(Annotated[dict[str, Raw], Meta(max_length=64)]).decode
 _split_entries = msgspec.msgpack.Decoder(Annotated[list[Raw], Meta(max_length=MAX_PART_VALUES)]).decode
+
+
+class ArchiveSection(NamedTuple):
+    """Handles the JSON entries of an archive that belong to another module. A node without it leaves them out."""
+
+    export: Callable[[Transaction, int], list[bytes]]
+    """Given the account ID."""
+    read_drafts: Callable[[bytes], tuple[SellerOrderDraft, ...]]
+    """Raises msgspec.DecodeError."""
+    restore: Callable[[Transaction, NodeContext, int, bytes], None]
+    """Given the ID of the importing user. Raises InvalidInputError."""
+
+
+_STANDING_ORDERS = Providers[ArchiveSection]("company_archive")
 
 
 class ArchivedUser(Struct, frozen=True):
@@ -115,8 +129,8 @@ class CompanyArchive(Struct, frozen=True, kw_only=True):
     lists: Annotated[dict[_Text, _EncodedList], Meta(max_length=saved_details.MAX_SHARED_LISTS)]
     suppliers: list[bytes]
     purchases: list[ArchivedPurchase]
-    standing_orders: Annotated[list[_Json], Meta(max_length=MAX_PER_BUSINESS)]
-    """Each a `StandingOrder` as JSON."""
+    standing_orders: Annotated[list[_Json], Meta(max_length=MAX_STANDING_ORDERS)]
+    """See `ArchiveSection`."""
     orders: list[_ArchivedOrder]
     """Each with its documents, as `spend.load_documents` returns them."""
 
@@ -144,7 +158,7 @@ def export_company(
         lists={row.name: row.encoded for row in tx.buyer_accounts.list_lists(account_id)},
         suppliers=suppliers.list_supplier_ids(tx, company),
         purchases=msgspec.convert(rows, list[ArchivedPurchase], from_attributes=True),
-        standing_orders=[row.content for row in tx.table(StandingOrderTable).list_by_account(account_id)],
+        standing_orders=[entry for section in _STANDING_ORDERS.load_all() for entry in section.export(tx, account_id)],
         orders=[
             (
                 spend.add_details(mailbox, order),
@@ -237,7 +251,8 @@ def _is_within_limits(archive: CompanyArchive) -> bool:
     if sum(content.count(b",") + content.count(b"[") for content in contents) > MAX_ARCHIVE_VALUES:
         return False
     requests = [msgspec.json.decode(purchase.content, type=PurchaseRequest).drafts for purchase in archive.purchases]
-    requests += [tuple(msgspec.json.decode(content, type=StandingOrder).drafts) for content in archive.standing_orders]
+    for section in _STANDING_ORDERS.load_all():
+        requests += map(section.read_drafts, archive.standing_orders)
     orders = [[quantity for _sku, quantity in draft.items] for drafts in requests for draft in drafts]
     orders += [[line.quantity for line in order.lines] for order, _documents in archive.orders]
     return (
@@ -273,7 +288,7 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
     tx.table(CompanyTable).save(company)
     suppliers.announce_home(mailbox, company, archive.suppliers)
     if archive.home != context.member_id and context.require_membership().roster.is_member(archive.home):
-        announce_import(mailbox, archive.home, load_credentials(context, company))
+        announce_import(mailbox, archive.home, company_keys.load_credentials(context, company))
     _import_history(tx, context, company.account_id, archive)
     if tx.table(CompanyTable).measure_imports() > MAX_IMPORTED_BYTES:
         raise InvalidInputError(
@@ -295,18 +310,22 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
     """
     mailbox, account_id = MessageBox(tx, context), company.account_id
     emails = {user.email for user in users.list_active_users(tx, account_id)}
-    quotes = [row for rfq_id in tx.offers.list_rfq_ids(account_id, _ALL) for row in tx.orders.list_by_cart(rfq_id)]
-    unlinked = list(quotes)
+    quotes: list[OrderRow] = []
+    unlinked: list[OrderRow] = []
     for purchase in tx.table(CompanyTable).list_purchases(account_id):
         rows = tx.orders.list_by_cart(purchase.cart_id)
         unplaced = [row for row in rows if row.status in purchases.UNPLACED_STATUSES]
         quotes += unplaced
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
     suppliers.close_accounts(mailbox, company)
-    for user in tx.table(CompanyTable).list_users(account_id):
-        release_user(tx, user)
     tx.table(CompanyTable).delete(account_id)
-    tx.buyer_users.delete_account(account_id)
+    guest_retention.erase_records(mailbox, Erasure([account_id]))
+    abandon_orders(mailbox, quotes, unlinked)
+
+
+def abandon_orders(mailbox: MessageBox, quotes: Sequence[OrderRow], unlinked: Sequence[OrderRow]) -> None:
+    """Cancel and erase a deleted company's *quotes*, and make the links to the orders *unlinked* useless."""
+    tx = mailbox.tx
     if mailbox.can_send:
         checkout.erase_checkout(mailbox, quotes)
     for row in unlinked:
@@ -378,6 +397,7 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
             roles |= CompanyRole.ADMINISTRATOR
         entered = CompanyUserRow(account_id, user.email, roles, user.order_limit_minor, user.monthly_limit_minor)
         users.save_user(tx, context, access, entered, can_wait=True)
-    for content in archive.standing_orders:
-        standing_orders.import_standing_order(tx, context, user_id, msgspec.json.decode(content, type=StandingOrder))
+    for section in _STANDING_ORDERS.load_all():
+        for content in archive.standing_orders:
+            section.restore(tx, context, user_id, content)
     return company_keys.set_transfer_key(context, company, archive.transfer_seed)

@@ -2,25 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from coopnode.common import i18n
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies.company_users import end_roles, require_other_administrator
-from coopnode.modules.companies.company_users import remove_user as remove_user  # re-exported
-from coopnode.modules.companies.notifications import queue_email as queue_email  # re-exported
-from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow
+from coopnode.modules.companies.notifications import notify_administrators
+from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, CompanyUserRow, PurchaseStatus
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.email_subscriptions import EmailConsent
 
 COMPANY_PATH = "/account/company"
 ALL_ROLES = ~CompanyRole(0)
 MAX_USERS = 200
+SECRET_REVOKERS = Providers[Callable[[Transaction, NodeContext, CompanyUserRow], None]]("company_secret_revoker")
+"""Revoke the credentials of other modules that a former administrator may know."""
 ROLE_LABELS = {
     CompanyRole.REQUESTER: Message("Requester"),
     CompanyRole.APPROVER: Message("Approver"),
@@ -139,11 +142,54 @@ def accept_invitation(tx: Transaction, user_id: int, account_id: int) -> None:
     user = require_free_user(tx, user_id)
     for invitation in tx.table(CompanyTable).list_invitations(user.email):
         if invitation.account_id == account_id:
-            return join_company(tx, user, replace(invitation, language=i18n.get_locale()))
+            return tx.table(CompanyTable).save_user(replace(invitation, user_id=user_id, language=i18n.get_locale()))
     raise NotFoundError("This invitation has been withdrawn.")
 
 
-def join_company(tx: Transaction, user: BuyerUserRow, place: CompanyUserRow) -> None:
-    """Move a buyer from their personal account, which is kept, to a company's."""
-    tx.table(CompanyTable).save_user(replace(place, user_id=user.user_id, personal_account_id=user.account_id))
-    tx.buyer_users.set_account(user.user_id, place.account_id)
+def require_other_administrator(tx: Transaction, account_id: int, email: str) -> None:
+    """Raise InvalidInputError if the user with this address is the company's only administrator."""
+    users = tx.table(CompanyTable).list_users(account_id)
+    if [user.email for user in users if user.user_id is not None and CompanyRole.ADMINISTRATOR in user.roles] == [
+        email
+    ]:
+        raise InvalidInputError(
+            "A company needs an administrator. Give that role to another user first, or close the company account."
+        )
+
+
+def remove_user(tx: Transaction, context: NodeContext, account_id: int, email: str) -> None:
+    """Remove a user or an invitation. The company keeps the user's orders, and they get no more email about them.
+
+    See `end_roles` for what else ends. Raises InvalidInputError for the last administrator.
+    """
+    require_other_administrator(tx, account_id, email)
+    for purchase in tx.table(CompanyTable).list_purchases(account_id):
+        if purchase.requester == email:
+            tx.email_subscriptions.set_consent(purchase.cart_id, EmailConsent.WITHDRAWN)
+    for user in tx.table(CompanyTable).list_users(account_id):
+        if user.email == email:
+            tx.table(CompanyTable).delete_user(account_id, email)
+            end_roles(tx, context, user, user.roles)
+
+
+def end_roles(tx: Transaction, context: NodeContext, user: CompanyUserRow, lost: CompanyRole) -> None:
+    """End what would outlast the roles that a user has just lost: requests, invitations and shared secrets.
+
+    Sessions, order links and standing orders need nothing, since they check the user's roles whenever they are used.
+    """
+    account_id, now_ms = user.account_id, context.env.now_ms()
+    for purchase in tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.PENDING):
+        if CompanyRole.REQUESTER in lost and purchase.requester == user.email:
+            tx.table(CompanyTable).save_purchase(
+                replace(purchase, status=PurchaseStatus.WITHDRAWN, decided_at_ms=now_ms)
+            )
+    if CompanyRole.ADMINISTRATOR not in lost or user.user_id is None:
+        return
+    for invitee in tx.table(CompanyTable).list_users(account_id):
+        if invitee.user_id is None and invitee.invited_by == user.user_id:
+            tx.table(CompanyTable).delete_user(account_id, invitee.email)
+    subject = Message("{email} is no longer an administrator", email=user.email)
+    text = Message("Their open invitations were withdrawn. If they may have an export, replace the company's key:")
+    notify_administrators(tx, context, account_id, subject, text)
+    for revoke in SECRET_REVOKERS.load_all():
+        revoke(tx, context, user)

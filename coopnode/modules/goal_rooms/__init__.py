@@ -18,7 +18,7 @@ MODULE = Module(
     title=Message("Goals"),
     description=Message("Plan a project together with buyers, sellers and experts."),
     operations={
-        "guests": ["guest", "room"],
+        "guests": ["room"],
         "operations": ["room"],
         "calendar": ["room"],
         "files": ["room"],
@@ -37,4 +37,5 @@ MODULE = Module(
         "api_endpoints": {"goal_rooms": "endpoints:ENDPOINTS"},
         "notification": {"room": "emails:build_notification"},
     },
+    hooks={"hooks": ["erase_personal_data"]},
 )

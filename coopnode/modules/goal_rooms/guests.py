@@ -14,9 +14,6 @@ from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.moderation import reports
-from coopnode.modules.companies.company_users import leave_companies
-from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.goal_rooms import erasure, guest_links, notifications, service
 from coopnode.modules.goal_rooms.rpc_schemas import (
     EraseRoomGuest,
@@ -29,10 +26,8 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow, RoomSummaryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
-from coopnode.sales.cart import checkout
 from coopnode.sales.guests import email_consent
-from coopnode.sales.guests.rpc_schemas import ErasedGuestData, EraseGuestData
-from coopnode.sales.orders import loading as order_loading
+from coopnode.sales.guests.rpc_schemas import ErasedGuestData
 from coopnode.storage import Transaction
 
 MAX_LISTED_GUESTS = 200
@@ -105,33 +100,6 @@ def erase_by_token(tx: Transaction, context: NodeContext, token: str) -> None:
     erasure.erase_guest(mailbox, guest.room_id, guest.seat)
 
 
-def erase_guest_by_email(tx: Transaction, context: NodeContext, request: EraseGuestData) -> ErasedGuestData:
-    """Erase the account, checkouts, rooms and reports with this address. Raises NotFoundError if none."""
-    email, mailbox = parse_email(request.email).casefold(), MessageBox(tx, context)
-    checkouts = [
-        orders
-        for orders in map(tx.orders.list_by_cart, tx.orders.list_guest_checkout_ids() if email else ())
-        if tx.table(CompanyTable).get_purchase(orders[0].cart_id) is None  # a company's orders are its own records
-        and any(order_loading.load_guest_contact(mailbox, row.thread_id)[0].email.casefold() == email for row in orders)
-    ]
-    room_guests = [
-        guest for guest in tx.table(GoalRoomTable).list_guests_with_email() if guest.email.casefold() == email
-    ]
-    report_ids = [report_id for report_id, address in tx.listing_reports.list_emails() if address.casefold() == email]
-    is_invited = bool(tx.table(CompanyTable).list_invitations(parse_email(request.email).lower()))
-    if user := leave_companies(tx, context, parse_email(request.email).lower()):
-        tx.buyer_users.delete_account(user.account_id)
-    elif not (checkouts or room_guests or report_ids or is_invited):
-        raise NotFoundError("No guest of this site has the address '{email}'.", email=truncate_input(request.email))
-    for orders in checkouts:
-        checkout.erase_checkout(mailbox, orders)
-    for guest in room_guests:
-        erasure.erase_guest(mailbox, guest.room_id, guest.seat)
-    for report_id in report_ids:
-        reports.erase_report(tx, report_id)
-    return ErasedGuestData(len(checkouts), len(room_guests), len(report_ids))
-
-
 def set_guest_email(tx: Transaction, context: NodeContext, guest: RoomGuestRow, email: str) -> None:
     """Set a guest's email address and ask its owner for consent to updates. Raises InvalidInputError.
 
@@ -193,5 +161,4 @@ OPERATIONS = (
     query(ListRoomGuests, list_guests),
     mutation(ResetGuestLink, reset_guest_link),
     mutation(EraseRoomGuest, erase_room_guest),
-    mutation(EraseGuestData, erase_guest_by_email),
 )

@@ -9,4 +9,9 @@ MODULE = Module(
     description=Message("Companies order on your site from their procurement systems, with cXML or OCI."),
     is_opt_in=True,
     requires=["companies"],
+    hooks={"hooks": ["find_business", "erase_personal_data", "run_maintenance", "list_obligations"]},
+    routes={"shop": ["/cart/punchout", "/punchout/"], "account_pages": ["/account/company/punchout"]},
+    jobs={"jobs": ["punchout"]},
+    providers={"company_secret_revoker": {"punchout": "connections:revoke_secret"}},
+    panels=["company_admin_tabs", "site_notices"],
 )

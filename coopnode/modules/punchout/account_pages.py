@@ -12,24 +12,25 @@ from coopnode.common.schemas import Json
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
-from coopnode.modules.punchout import connections
-from coopnode.modules.punchout import shop as punchout
+from coopnode.modules.punchout import connections, shop
 from coopnode.modules.punchout.connections import ConnectionSettings
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import BuyerAuth
 
 MAX_SHOWN_DOCUMENTS = 50
 
 
-def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the PunchOut settings."""
+    auth = BuyerAuth(services.node, services.cache)
     node = auth.node
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        account_id, site = access.company.account_id, punchout.get_site_url(node, request)
+        account_id, site = access.company.account_id, shop.get_site_url(node, request)
         connection = tx.table(PunchOutTable).get_connection(account_id)
         form = {"identity": access.company.customer_id.hex()[:16], "secret": connections.generate_token(node.context)}
         if connection is not None:
@@ -40,8 +41,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             "is_connected": connection is not None,
             "has_secret": connection is not None and bool(connection.secret),
             "form": form,
-            "cxml_url": site + punchout.CXML_PATH,
-            "oci_url": site + punchout.OCI_PATH,
+            "cxml_url": site + shop.CXML_PATH,
+            "oci_url": site + shop.OCI_PATH,
             "documents": [
                 (
                     document,

@@ -15,10 +15,12 @@ from urllib.parse import SplitResult, unquote, urlsplit
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import users
-from coopnode.modules.companies.tables import CompanyRole, CompanyTable
+from coopnode.modules.companies.notifications import notify_administrators
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession
 from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
@@ -30,6 +32,7 @@ SESSION_PREFIX, _START_PREFIX = "punchout-", "start-"
 """Of tokens. A start link passes through other systems' logs, so it works once and is not the session's token."""
 OUTBOUND_POLICY = AddressPolicy(frozenset({AddressKind.PUBLIC}), strict=False)
 """Anyone can register a company, so unlike the operator's webhooks it never reaches the node's local network."""
+TRANSFER_PATH = "/cart/punchout"
 _LABEL = "punchout secret"
 
 
@@ -89,6 +92,18 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
     for user in users.list_active_users(tx, account_id):
         if is_new or user.user_id == user_id:  # whoever sets the outbound URL can have the secret sent there
             tx.table(CompanyTable).save_user(replace(user, has_punchout_secret=int(user.user_id == user_id)))
+
+
+def revoke_secret(tx: Transaction, context: NodeContext, user: CompanyUserRow) -> None:
+    """Pause a connection if a user who is no longer an administrator may know its secret."""
+    account_id, now_ms = user.account_id, context.env.now_ms()
+    if user.has_punchout_secret and (connection := tx.table(PunchOutTable).get_connection(account_id)) is not None:
+        tx.table(PunchOutTable).save_connection(replace(connection, secret=b"", outbound_url=""))
+        tx.table(PunchOutTable).delete_sessions(now_ms, account_id=account_id)
+        text = Message(
+            "A former administrator knew the shared secret. Enter a new one, and your URL for confirmations:"
+        )
+        notify_administrators(tx, context, account_id, Message("PunchOut is paused"), text, "/account/company/punchout")
 
 
 def encrypt_secret(context: NodeContext, secret: str) -> bytes:

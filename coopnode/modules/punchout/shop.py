@@ -20,6 +20,7 @@ from coopnode.common.i18n import format_currency
 from coopnode.common.schemas import Json
 from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.modules.punchout import carts, connections, cxml_reader, cxml_writer, notices, oci, purchase_orders
+from coopnode.modules.punchout.connections import TRANSFER_PATH
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession, PurchaseOrder
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.estimate import estimate_cart
@@ -37,12 +38,12 @@ from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services.checkout import build_destination
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop.account.session import BuyerAuth
 from coopnode.web.shop.cart import load_cart, mark_no_store, save_cart
 
 CXML_PATH, OCI_PATH, START_PATH, END_PATH = (f"/punchout/{name}" for name in ("cxml", "oci", "start", "end"))
-TRANSFER_PATH = f"{CART_PATH}/punchout"
 
 
 def get_site_url(node: NodeRuntime, request: web.Request) -> str:
@@ -199,9 +200,9 @@ class _PunchOutPages:
         return response
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the PunchOut routes."""
-    pages = _PunchOutPages(node, cache)
+    pages = _PunchOutPages(services.node, services.cache)
     yield web.post(CXML_PATH, pages.handle_cxml)
     yield web.get(OCI_PATH, pages.handle_oci, allow_head=False)
     yield web.post(OCI_PATH, pages.handle_oci)

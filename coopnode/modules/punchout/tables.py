@@ -80,6 +80,11 @@ class PunchOutTable(ModuleTable):
             self._db.execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
         self._jobs.delete(kind=PUNCHOUT_JOB, destination=str(account_id))
 
+    def delete_company(self, account_id: int) -> None:
+        """Delete all that is stored for a company."""
+        self.delete_connection(account_id)
+        self._db.execute("DELETE FROM punchout_orders WHERE account_id = ?", (account_id,))
+
     # Sessions
 
     def add_session(self, token_hash: bytes, account_id: int, expires_at_ms: int, content: bytes) -> None:
@@ -113,6 +118,14 @@ class PunchOutTable(ModuleTable):
         """Return the purchase order behind a checkout, or None."""
         row = self._db.execute("SELECT * FROM punchout_orders WHERE cart_id = ?", (cart_id,)).fetchone()
         return None if row is None else PunchOutOrderRow(*row)
+
+    def count_open_orders(self) -> int:
+        """Return how many of the purchase orders' sellers have yet to ship or decline."""
+        sql = (
+            "SELECT count(*) FROM punchout_orders JOIN orders USING (cart_id)"
+            " WHERE status IN ('requested', 'quoted', 'ordered', 'accepted')"
+        )
+        return int(self._db.execute(sql).fetchone()[0])
 
     # Documents
 

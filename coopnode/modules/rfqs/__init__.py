@@ -17,4 +17,7 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read"),
     ],
     providers={"notification": {"rfq": "emails:build_notification"}},
+    hooks={"hooks": ["erase_personal_data", "list_retained_records"]},
+    routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"]},
+    entry_panels=["cart_actions", "company_tabs"],
 )

@@ -24,12 +24,14 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import CART_PATH
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import BuyerAuth
 from coopnode.web.shop.cart import load_cart
 
 
-def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the list of requests and of each request's comparison."""
+    auth = BuyerAuth(services.node, services.cache)
     node, context = auth.node, auth.node.context
 
     def build_list(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:

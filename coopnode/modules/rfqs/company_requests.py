@@ -9,11 +9,12 @@ import msgspec
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import purchases, users
+from coopnode.modules.companies import notifications, purchases, users
 from coopnode.modules.companies.purchases import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.rfqs import requests
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
+from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.totals import is_deposit
@@ -67,7 +68,7 @@ def accept_quote(
     thread_id = bytes.fromhex(answer.order)
     if (existing := find_purchase(tx, thread_id)) is not None:
         return existing
-    sent, quote = tx.offers.get_rfq(thread_id), order_operations.load_order(mailbox, thread_id).quote
+    sent, quote = tx.table(SentRfqTable).get(thread_id), order_operations.load_order(mailbox, thread_id).quote
     if sent is None or quote is None:
         raise NotFoundError("Order not found.")
     items = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"] if not is_deposit(line))
@@ -82,13 +83,13 @@ def accept_quote(
         request_fields={"language": get_locale()},
     )
     purchase = purchases.submit_purchase(tx, context, user_id, checkout.generate_access_token(context.env), request)
-    tx.offers.save_rfq(replace(sent, purchase_id=purchase.cart_id))
+    tx.table(SentRfqTable).save(replace(sent, purchase_id=purchase.cart_id))
     return purchase
 
 
 def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
     """Return the purchase that accepts one seller's quote, unless it has come to nothing."""
-    sent = tx.offers.get_rfq(thread_id)
+    sent = tx.table(SentRfqTable).get(thread_id)
     purchase = None if sent is None else tx.table(CompanyTable).get_purchase(sent.purchase_id)
     if purchase is None or purchase.status is PurchaseStatus.PENDING:
         return purchase
@@ -98,11 +99,13 @@ def find_purchase(tx: Transaction, thread_id: bytes) -> PurchaseRow | None:
 
 def notify_requester(mailbox: MessageBox, thread_id: bytes, order: OrderState, rfq_id: bytes) -> None:
     """Email the user who sent an RFQ when a seller first quotes. Later quotes send nothing, so a seller cannot spam."""
-    tx, sent = mailbox.tx, mailbox.tx.offers.get_rfq(thread_id) if order.status is OrderStatus.QUOTED else None
+    tx, sent = mailbox.tx, mailbox.tx.table(SentRfqTable).get(thread_id) if order.status is OrderStatus.QUOTED else None
     if sent is None or not sent.requester:
         return
-    tx.offers.save_rfq(replace(sent, requester=""))
+    tx.table(SentRfqTable).save(replace(sent, requester=""))
     for user in users.list_active_users(tx, sent.account_id, CompanyRole.REQUESTER):
         if user.email == sent.requester:
             text = Message("A seller has answered your request “{title}”:", title=(order.request or {})["rfq"]["title"])
-            users.queue_email(tx, mailbox.context, user, Message("New quote"), text, f"{RFQS_PATH}/{rfq_id.hex()}")
+            notifications.queue_email(
+                tx, mailbox.context, user, Message("New quote"), text, f"{RFQS_PATH}/{rfq_id.hex()}"
+            )

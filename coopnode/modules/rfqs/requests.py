@@ -15,6 +15,7 @@ from coopnode.common.money import parse_quantity_input
 from coopnode.modules.companies import company_keys
 from coopnode.modules.companies.tables import CompanyRow
 from coopnode.modules.rfqs.rpc_schemas import OfferedItem, RfqAnswer, RfqQuote, RfqView, SendRfq
+from coopnode.modules.rfqs.tables import SentRfqRow, SentRfqTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.durations import DAY_MS
@@ -26,7 +27,6 @@ from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.orders import buyer_automation, descriptions
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.offers import MAX_VALID_DAYS
-from coopnode.storage.tables.offers import SentRfqRow
 from coopnode.storage.tables.orders import OrderRow
 
 MAX_ITEMS, MAX_RFQS_PER_DAY, MAX_LISTED_RFQS, MAX_SHOWN_MESSAGES = 200, 20, 50, 5
@@ -58,7 +58,7 @@ def send_rfq(
         raise InvalidInputError("Choose 1 to {limit} sellers.", limit=MAX_SELLERS_PER_CHECKOUT)
     if not 0 < request.days <= MAX_VALID_DAYS:
         raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
-    if len(tx.offers.list_rfq_ids(account_id, MAX_RFQS_PER_DAY, now_ms - DAY_MS)) >= MAX_RFQS_PER_DAY:
+    if len(tx.table(SentRfqTable).list_ids(account_id, MAX_RFQS_PER_DAY, now_ms - DAY_MS)) >= MAX_RFQS_PER_DAY:
         raise InvalidInputError("You can send {limit} requests a day. Try again tomorrow.", limit=MAX_RFQS_PER_DAY)
     rfq_id, text = context.env.random_bytes(16), request.text.strip().replace("\r\n", "\n")
     fields: dict[str, Any] = {"language": get_locale()} | ({"text": text} if text else {})
@@ -75,7 +75,7 @@ def send_rfq(
             seat=buyer_automation.MEMBER_SEAT if company is None else buyer_automation.GUEST_SEAT,
             company_seed=None if company is None else company_keys.load_company_seed(context, company),
         )
-        tx.offers.save_rfq(SentRfqRow(thread_id, rfq_id, account_id, requester, now_ms))
+        tx.table(SentRfqTable).save(SentRfqRow(thread_id, rfq_id, account_id, requester, now_ms))
     return rfq_id
 
 
@@ -90,7 +90,7 @@ def list_rfqs(mailbox: MessageBox, account_id: int) -> list[RfqView]:
     """Return a buyer's latest RFQs."""
     return [
         load_rfq(mailbox, account_id, rfq_id.hex())
-        for rfq_id in mailbox.tx.offers.list_rfq_ids(account_id, MAX_LISTED_RFQS)
+        for rfq_id in mailbox.tx.table(SentRfqTable).list_ids(account_id, MAX_LISTED_RFQS)
     ]
 
 
@@ -98,7 +98,7 @@ def load_rfq(mailbox: MessageBox, account_id: int, reference: str) -> RfqView:
     """Return one of a buyer's RFQs by its ID in hex. Raises NotFoundError."""
     rfq_id = order_operations.parse_message_id(reference)
     rows = mailbox.tx.orders.list_by_cart(rfq_id)
-    sent = mailbox.tx.offers.get_rfq(rows[0].thread_id) if rows else None
+    sent = mailbox.tx.table(SentRfqTable).get(rows[0].thread_id) if rows else None
     if sent is None or sent.account_id != account_id:
         raise NotFoundError("Request '{text}' does not exist.", text=truncate_input(reference))
     return build_view(mailbox, rfq_id, rows)

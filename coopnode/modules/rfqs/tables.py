@@ -1,7 +1,8 @@
-"""Responses to requests for quotation (RFQs), both sent and received."""
+"""The requests for quotation (RFQs) sent to chosen sellers, and the responses to posted ones."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import astuple, dataclass
 
 from coopnode.storage.module_table import ModuleTable
@@ -58,3 +59,49 @@ class RfqResponseTable(ModuleTable):
     def delete_before(self, at_ms: int) -> None:
         """Delete the responses to requests for quotation that are older than *at_ms*."""
         self._db.execute("DELETE FROM rfq_responses WHERE at_ms < ?", (at_ms,))
+
+
+@dataclass(frozen=True, slots=True)
+class SentRfqRow:
+    """One seller's copy of a request for quotation."""
+
+    thread_id: bytes
+    rfq_id: bytes
+    account_id: int
+    requester: str
+    """The email address of the company's user, until they have been told of a quote."""
+    created_at_ms: int
+    purchase_id: bytes | None = None
+    """The checkout in which a company has accepted the quote."""
+
+
+class SentRfqTable(ModuleTable):
+    """Access to the `sent_rfqs` table."""
+
+    def save(self, rfq: SentRfqRow) -> None:
+        """Insert or replace one seller's copy of a request for quotation."""
+        self._db.execute("INSERT OR REPLACE INTO sent_rfqs VALUES (?, ?, ?, ?, ?, ?)", astuple(rfq))
+
+    def get(self, thread_id: bytes) -> SentRfqRow | None:
+        """Return the request for quotation in an order thread, or None."""
+        row = self._db.execute("SELECT * FROM sent_rfqs WHERE thread = ?", (thread_id,)).fetchone()
+        return None if row is None else SentRfqRow(*row)
+
+    def list_ids(self, account_id: int, limit: int = 2**31 - 1, since_ms: int = 0) -> list[bytes]:
+        """Return the IDs of a buyer's latest requests for quotation, newest first."""
+        rows = self._db.execute(
+            "SELECT DISTINCT rfq_id, created_at_ms FROM sent_rfqs WHERE account_id = ? AND created_at_ms >= ?"
+            " ORDER BY created_at_ms DESC, rfq_id LIMIT ?",
+            (account_id, since_ms, limit),
+        )
+        return [row[0] for row in rows]
+
+    def list_threads(self, status: str) -> list[bytes]:
+        """Return the order threads, of all buyers, that have this status."""
+        sql = "SELECT DISTINCT thread FROM sent_rfqs JOIN orders USING (thread) WHERE status = ?"
+        return [row[0] for row in self._db.execute(sql, (status,))]
+
+    def delete(self, account_ids: Iterable[int], thread_ids: Iterable[bytes]) -> None:
+        """Delete the requests of these buyers, and those in these order threads."""
+        self._db.executemany("DELETE FROM sent_rfqs WHERE account_id = ?", zip(account_ids))
+        self._db.executemany("DELETE FROM sent_rfqs WHERE thread = ?", zip(thread_ids))

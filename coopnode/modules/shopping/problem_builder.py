@@ -14,9 +14,10 @@ from enum import StrEnum
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.shipping_terms import ShippingTerms
-from coopnode.common import distances, time_windows
+from coopnode.common import distances
 from coopnode.common.distances import GeoPointE7, TravelMatrix
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
+from coopnode.modules.shopping.planner import time_windows
 from coopnode.modules.shopping.planner.problem import (
     DeliveryRate,
     ItemDemand,

@@ -17,5 +17,14 @@ MODULE = Module(
     jobs={"scheduler": ["standing_order"]},
     admin_routes={"admin": ["/admin/standing-orders"]},
     menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
-    providers={"notification": {"standing_order": "emails:build_notification"}},
+    providers={
+        "notification": {"standing_order": "emails:build_notification"},
+        "checkout": {"repeat": "checkout:RepeatField"},
+        "company_archive": {"standing_orders": "transfer:ARCHIVE_SECTION"},
+        "service": {"standing_orders": "scheduler:StandingOrderService"},
+    },
+    hooks={"hooks": ["export_personal_data", "erase_personal_data", "list_retained_records", "list_obligations"]},
+    routes={"account_pages": ["/account/standing-orders"]},
+    panels=["checkout_status"],
+    entry_panels=["account_tabs", "checkout_options", "checkout_review", "company_tabs", "repeat_links"],
 )

@@ -16,14 +16,16 @@ from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, Li
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 from coopnode.web.shop.cart import load_cart
 
 PATH = f"{ACCOUNT_PATH}/standing-orders"
 
 
-def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes for a buyer's standing orders."""
+    auth = BuyerAuth(services.node, services.cache)
     node = auth.node
 
     async def show_standing_orders(request: web.Request, session: BuyerSession) -> web.Response:
@@ -42,7 +44,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 "standing_orders": operations.list_standing_orders(
                     tx, context, ListStandingOrders(), user_id
                 ).standing_orders,
-                "saved_addresses": saved_details.list_addresses(tx, session.user.account_id),
+                "saved_addresses": saved_details.list_addresses(tx, session.buying_account_id),
             }
 
         return await auth.render(request, session, "standing_orders", build, error=error)
@@ -58,7 +60,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 return operations.change_standing_order(tx, node.context, forms.parse_change(form), user.user_id)
             edit = forms.parse_edit(form, cart)
             address_id = forms.parse_number(form.get("address") or "0")
-            edit.shipping_address = saved_details.list_addresses(tx, user.account_id).get(address_id)
+            edit.shipping_address = saved_details.list_addresses(tx, session.buying_account_id).get(address_id)
             return operations.edit_standing_order(tx, node.context, edit, user.user_id)
 
         try:

@@ -156,12 +156,13 @@ def edit_standing_order(
     return views.build_view(tx, context, standing)
 
 
-def import_standing_order(tx: Transaction, context: NodeContext, user_id: int, standing: StandingOrder) -> None:
+def import_standing_order(tx: Transaction, context: NodeContext, user_id: int, content: bytes) -> None:
     """Add a standing order from the file of a company that moves here. Raises InvalidInputError.
 
     It starts paused, because the previous node may still be ordering.
     """
     account_id = users.require_access(tx, user_id).company.account_id
+    standing = msgspec.json.decode(content, type=StandingOrder)
     check_can_create(tx, account_id, standing.interval_weeks)
     is_valid = abs((standing.next_date - standing.get_today(context.env.now_ms())).days) < 100 * MAX_DAYS_AHEAD and all(
         draft.items and draft.price_limit and (not draft.delivery_date or _parse_date(draft.delivery_date))
@@ -193,10 +194,8 @@ def _list_account_ids(tx: Transaction, user_id: int) -> list[int]:
     """Return a user's accounts: their company's, if any, and their personal one."""
     if not user_id:
         return [MEMBER.account_id]
-    if (access := users.find_access(tx, user_id)) is not None:
-        return list(filter(None, (access.company.account_id, access.user.personal_account_id)))
-    user = tx.buyer_users.get(user_id)
-    return [] if user is None else [user.account_id]
+    access = users.find_access(tx, user_id)
+    return [owner.account_id for owner in (access and access.company, tx.buyer_users.get(user_id)) if owner]
 
 
 def _iter_manageable(tx: Transaction, user_id: int) -> Iterator[StandingOrder]:

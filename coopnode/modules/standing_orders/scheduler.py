@@ -23,11 +23,14 @@ from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, in_transaction, set_aside
 from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.core.supervision import repeat, report_progress
 from coopnode.modules.companies import purchases, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
+from coopnode.node.module_services import ModuleService
+from coopnode.node.periodic_tasks import IDLE_INTERVAL_S
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import make_thread_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
@@ -38,6 +41,28 @@ from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.jobs import JobRow
 
 _ACCESS_TOKEN_CHARS = 28
+MAX_STANDING_ORDERS_PER_RUN = 100
+
+
+class StandingOrderService(ModuleService):
+    """Runs the scheduler."""
+
+    def start(self) -> None:
+        """Look for due standing orders at regular intervals."""
+        self.node.start_task("standing orders", repeat(IDLE_INTERVAL_S, partial(run_standing_orders, self.node)))
+
+
+async def run_standing_orders(host: NodeHost) -> None:
+    """Send the standing orders' due notices and orders, each in a transaction of its own."""
+    context = host.context
+
+    def list_due(tx: Transaction) -> list[bytes]:
+        restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
+        return tx.table(StandingOrderTable).list_due(context.env.now_ms(), restored_ms, MAX_STANDING_ORDERS_PER_RUN)
+
+    for standing_id in await host.read(list_due):
+        await process_standing_order(host, standing_id)
+        report_progress()
 
 
 async def process_standing_order(host: NodeHost, standing_id: bytes) -> None:

@@ -40,6 +40,11 @@ class StandingOrderTable(ModuleTable):
         rows = self._db.execute("SELECT * FROM standing_orders WHERE account_id = ? ORDER BY id", (account_id,))
         return [StandingOrderRow(*row) for row in rows]
 
+    def list_active_owners(self) -> list[int]:
+        """Return the account ID of each standing order that is not paused."""
+        sql = "SELECT account_id FROM standing_orders WHERE wake_at_ms IS NOT NULL"
+        return [row[0] for row in self._db.execute(sql)]
+
     def list_due(self, now_ms: int, restored_ms: int, limit: int) -> list[bytes]:
         """Return the IDs of those that are due, predate a restore, or were saved by a clock that was ahead."""
         rows = self._db.execute(

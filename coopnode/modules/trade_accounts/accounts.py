@@ -13,9 +13,7 @@ from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import get_modules
-from coopnode.core.context import NodeContext
-from coopnode.modules.companies.company_keys import load_company_seed, load_transfer_seed
-from coopnode.modules.companies.tables import CompanyRow, CompanyTable
+from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.keys import derive_public_key
@@ -51,16 +49,6 @@ class CompanyCredentials:
     transfer_seed: bytes
 
 
-def load_credentials(context: NodeContext, company: CompanyRow) -> CompanyCredentials:
-    """Return what this node needs to speak for a company. Raises NodeError."""
-    return CompanyCredentials(
-        company.customer_id,
-        load_company_seed(context, company),
-        company.home_sequence,
-        load_transfer_seed(context, company),
-    )
-
-
 def find_order_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
     """Return the buyer's account with the seller, whatever its status. None unless the order is from its home node."""
     customer_id, seller = loading.get_customer_id(mailbox, order), get_party_member_id(order.seller)
@@ -76,7 +64,7 @@ def find_approved_account(mailbox: MessageBox, order: OrderState) -> TradeAccoun
 
 def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:
     """Return whether a customer is this node's member or one of its companies."""
-    return customer_id == mailbox.context.member_id or mailbox.tx.table(CompanyTable).find(customer_id) is not None
+    return customer_id == mailbox.context.member_id or find_local_company(mailbox, customer_id) is not None
 
 
 def send_application(

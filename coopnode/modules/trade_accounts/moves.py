@@ -11,10 +11,9 @@ from contextlib import suppress
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.modules.companies.notifications import notify_administrators
-from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.trade_accounts import accounts, balances
-from coopnode.modules.trade_accounts.notifications import SUPPLIERS_PATH, TradeEvent, notify_seller
+from coopnode.modules.trade_accounts.local_companies import find_local_company
+from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -85,15 +84,9 @@ def apply_home(mailbox: MessageBox, message: DirectMessage, account: TradeAccoun
 
 def report_import(mailbox: MessageBox, message: DirectMessage) -> None:
     """Tell the administrators of a company on this node that a current export was imported on another."""
-    tx, company = mailbox.tx, mailbox.tx.table(CompanyTable).find(message.body["customer"])
+    company = find_local_company(mailbox, message.body["customer"])
     if company is not None and company.transfer_key == message.body["transfer_key"]:
-        text = Message(
-            "An export of your company account was imported on the site of {name}. If you did not intend to move "
-            "there, replace the company's key:",
-            name=CatalogReader(tx, mailbox.context).get_member_name(message.member_id),
-        )
-        subject = Message("Your company account was imported on another site")
-        notify_administrators(tx, mailbox.context, company.account_id, subject, text)
+        company.report_import(CatalogReader(mailbox.tx, mailbox.context).get_member_name(message.member_id))
 
 
 def _send_home(mailbox: MessageBox, account: TradeAccountRow, node: bytes) -> None:
@@ -119,10 +112,10 @@ def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAcc
     else:
         return
     notify_seller(mailbox, account, event)
-    company = tx.table(CompanyTable).find(account.customer_id)
+    company = find_local_company(mailbox, account.customer_id)
     if company is not None and account.home == context.member_id and company.transfer_key != account.transfer_key:
         with suppress(NodeError):  # the key was replaced while the seller did not yet listen to this node
-            accounts.announce_move(mailbox, account.seller, accounts.load_credentials(context, company))
+            company.announce_key(account.seller)
     if company is not None and previous.home == context.member_id and not is_reported:  # once for all suppliers
         name = CatalogReader(tx, context).get_member_name(node)
         subject = (
@@ -130,5 +123,4 @@ def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAcc
             if event is TradeEvent.MOVED
             else Message("Someone asks to move this trade account to the site of {name}.", name=name)
         )
-        text = Message("See your suppliers, terms and balances:")
-        notify_administrators(tx, context, company.account_id, subject, text, SUPPLIERS_PATH)
+        company.report_move(subject)

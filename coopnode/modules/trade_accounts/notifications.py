@@ -5,17 +5,14 @@ from __future__ import annotations
 from enum import StrEnum
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common import i18n
-from coopnode.common.i18n import Message, _
-from coopnode.modules.companies.tables import CompanyRole, CompanyTable
+from coopnode.common.i18n import Message
+from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.guests import emails
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders.notifications import get_notification_channels
 from coopnode.storage.tables.notifications import DeliveryChannel
 
-SUPPLIERS_PATH = "/account/company/suppliers"
 SELLER_SCOPE, CUSTOMER_SCOPE = "trade_seller", "trade_customer"
 """A notification's `side`. Its `thread_id` is the seller's member ID followed by the customer ID."""
 
@@ -31,9 +28,6 @@ class TradeEvent(StrEnum):
     MOVE_REQUESTED = "move_requested"
     MOVED = "moved"
     INVOICE_FAILED = "invoice_failed"
-
-
-_COMPANY_ROLES = CompanyRole.ADMINISTRATOR | CompanyRole.ACCOUNTS_PAYABLE
 
 
 def describe_for_customer(event: TradeEvent, name: str) -> Message:
@@ -58,15 +52,8 @@ def notify_customer(mailbox: MessageBox, account: TradeAccountRow, event: TradeE
     tx, context = mailbox.tx, mailbox.context
     if account.customer_id == context.member_id:
         _notify_operator(mailbox, account, CUSTOMER_SCOPE, event)
-    company = tx.table(CompanyTable).find(account.customer_id)
-    if company is None or account.home != context.member_id or not context.config.smtp_server:
-        return
-    subject = describe_for_customer(event, CatalogReader(tx, context).get_member_name(account.seller))
-    for user in tx.table(CompanyTable).list_users(company.account_id):
-        if user.user_id is not None and user.roles & _COMPANY_ROLES:
-            with i18n.use_locale(user.language):
-                texts = subject.translate(), f"{subject.translate()} " + _("See your suppliers, terms and balances:")
-            emails.queue_email(tx, context, emails.QueuedEmail(user.email, user.language, *texts, SUPPLIERS_PATH))
+    elif account.home == context.member_id and (company := find_local_company(mailbox, account.customer_id)):
+        company.report_terms(describe_for_customer(event, CatalogReader(tx, context).get_member_name(account.seller)))
 
 
 def _notify_operator(mailbox: MessageBox, account: TradeAccountRow, scope: str, event: TradeEvent) -> None:

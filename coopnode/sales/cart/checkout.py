@@ -21,8 +21,6 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import company_keys
-from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.events import OrderEventKind
@@ -31,6 +29,7 @@ from coopnode.sales.cart import guest_retention
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.cart.pricing_inputs import SellerTerms, require_orderable
 from coopnode.sales.guests import blocklist, email_consent
+from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders import buyer_automation, loading
 from coopnode.sales.orders import notifications as order_notifications
@@ -111,16 +110,18 @@ def check_out(
     *,
     seat: int = buyer_automation.GUEST_SEAT,
     verified_email: str = "",
-    company: CompanyRow | None = None,
+    company_seed: bytes | None = None,
 ) -> bool:
     """Check out a cart by sending a quote request to every seller.
 
     Return whether the checkout is new, and the work to do after the transaction commits. Nothing is sent if the access
     token was already used, or if InvalidInputError or NodeError is raised. *verified_email* is the lowercase address of
-    a buyer who is signed in, which needs no confirmation. Only `submit_purchase` passes *company*.
+    a buyer who is signed in, which needs no confirmation. *company_seed* signs an approved `BusinessCheckout`.
     """
     checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
-    if tx.orders.list_by_cart(checkout_id) or (company is None and tx.table(CompanyTable).get_purchase(checkout_id)):
+    if tx.orders.list_by_cart(checkout_id) or (
+        company_seed is None and guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
+    ):
         return False
     if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
         raise InvalidInputError("A cart must contain items from 1 to {limit} shops.", limit=MAX_SELLERS_PER_CHECKOUT)
@@ -161,7 +162,7 @@ def check_out(
             price_limit=draft.price_limit,
             payment_method=draft.payment_method,
             thread_subject=draft.thread_subject,
-            company_seed=None if company is None else company_keys.load_company_seed(context, company),
+            company_seed=company_seed,
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
         order_notifications.save_access_token(tx, context, checkout_id, access_token)
@@ -179,7 +180,8 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
     """
     rows = tx.orders.list_by_cart(hash_access_token(access_token))
     if not rows or (
-        guests_only and (rows[0].side != GUEST_SIDE or tx.table(CompanyTable).get_purchase(rows[0].cart_id))
+        guests_only
+        and (rows[0].side != GUEST_SIDE or guest_hooks.find_business_checkout.run_until_result(tx, rows[0].cart_id))
     ):
         raise NotFoundError("No orders were found for this link. Orders are deleted some time after they end.")
     return rows
@@ -252,17 +254,19 @@ def submit_buyer_event(
     fields: Mapping[str, Any],
     *,
     guests_only: bool = False,
-    is_approved: bool = False,
+    user_id: int | None = None,
 ) -> None:
     """Send an order event as the buyer, authorized by the checkout's access token.
 
     To place an order, *fields* must name the quote and total that the buyer saw, so that a newer quote is never ordered
-    unseen. For a company, what can raise the price must be *is_approved*. Raises NotFoundError or InvalidInputError.
+    unseen. For a company, what can raise the price needs a signed-in *user_id* who may accept it. Raises NodeError.
     """
     row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
     mailbox = MessageBox(tx, context)
-    if kind in COMMITTING_EVENTS and not is_approved and tx.table(CompanyTable).get_purchase(row.cart_id) is not None:
-        raise InvalidInputError("This is a company's order. Sign in to the company account to accept the change.")
+    if kind in COMMITTING_EVENTS and (purchase := guest_hooks.find_business_checkout.run_until_result(tx, row.cart_id)):
+        if user_id is None:
+            raise InvalidInputError("This is a company's order. Sign in to the company account to accept the change.")
+        purchase.authorize_change(tx, context, user_id)
     if kind is OrderEventKind.WITHDRAW:
         if unknown := fields.keys() - {"lines"}:  # a typo must not turn into a withdrawal from the whole order
             raise InvalidInputError("Invalid input: unknown field '{name}'.", name=min(unknown)[:40])
@@ -301,7 +305,7 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
     for row in orders:
         if row.side != GUEST_SIDE:
             raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
-        if tx.table(CompanyTable).get_purchase(row.cart_id) is not None:
+        if guest_hooks.find_business_checkout.run_until_result(tx, row.cart_id) is not None:
             raise InvalidInputError("These orders belong to a company and are kept until its account is closed.")
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})

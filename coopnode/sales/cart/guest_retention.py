@@ -5,11 +5,17 @@ If the seller is this node's own member, the seller's record is kept, as the law
 
 from __future__ import annotations
 
+from collections import Counter
+from functools import cache
+
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart.large_carts import CART_MAX_AGE_S
+from coopnode.sales.guests import emails
+from coopnode.sales.guests import hooks as guest_hooks
+from coopnode.sales.guests.hooks import Erasure
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE
 
@@ -34,17 +40,31 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     users, now_ms = mailbox.tx.buyer_users, mailbox.context.env.now_ms()
     users.delete_expired(now_ms - _SIGN_IN_REQUEST_RETENTION_MS, now_ms - SESSION_MAX_AGE_MS)
     mailbox.tx.large_carts.delete_before(now_ms - CART_MAX_AGE_S * 1_000)
-    for account_id in users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS):
-        users.delete_account(account_id)
-    expired = mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context))
-    for thread_id in expired:
+    account_ids = set(users.list_inactive_accounts(now_ms - ACCOUNT_INACTIVE_DAYS * DAY_MS))
+    retained = cache(lambda: guest_hooks.list_retained_records.run_with_disabled(mailbox.tx))
+    if account_ids and (account_ids := account_ids.difference(*(kept.account_ids for kept in retained()))):
+        erase_records(mailbox, Erasure(account_ids=sorted(account_ids)))
+    order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context)))
+    if order_ids and (order_ids := order_ids.difference(*(kept.order_ids for kept in retained()))):
+        erase_records(mailbox, Erasure(order_ids=sorted(order_ids)))
+
+
+def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
+    """Delete accounts and guest orders, in all modules too. Returns and raises what `erase_personal_data` does."""
+    results = guest_hooks.erase_personal_data.run_with_disabled(mailbox.tx, mailbox, erasure)
+    if erasure.email:
+        emails.erase_emails(mailbox.tx, erasure.email)
+    for account_id in erasure.account_ids:
+        mailbox.tx.buyer_users.delete_account(account_id)
+    for thread_id in erasure.order_ids:
         mailbox.tx.orders.delete_price_limit(thread_id)
         mailbox.tx.orders.delete_guest_order(thread_id)
         mailbox.tx.notifications.delete_for_order(thread_id, GUEST_SIDE)
         if not is_own_sale(mailbox.tx, thread_id):
             mailbox.tx.messages.delete_thread(thread_id)
-    if expired:
+    if erasure.order_ids:
         mailbox.tx.notifications.delete_orphaned_tokens()
+    return sum(map(Counter, results), Counter[str]())
 
 
 def is_own_sale(tx: Transaction, thread_id: bytes) -> bool:

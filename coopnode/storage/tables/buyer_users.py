@@ -6,7 +6,7 @@ from dataclasses import astuple, dataclass
 
 from coopnode.storage.tables.users import PasskeyTable
 
-_ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts", "buyer_lists", "standing_orders")
+_ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts", "buyer_lists")
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,7 +15,7 @@ class BuyerUserRow:
 
     user_id: int
     account_id: int
-    """The owner of orders, addresses and lists."""
+    """Their personal account, which owns orders, addresses and lists."""
     email: str
     """Verified, in lowercase."""
     name: str
@@ -49,9 +49,10 @@ class BuyerUserTable(PasskeyTable):
             astuple(user),
         )
 
-    def set_account(self, user_id: int, account_id: int) -> None:
-        """Move a user to another account, when they join or leave a company."""
-        self._db.execute("UPDATE buyer_users SET account_id = ? WHERE id = ?", (account_id, user_id))
+    def is_personal(self, account_id: int) -> bool:
+        """Return whether an account is one user's own, and not an organization's."""
+        sql = "SELECT 1 FROM buyer_users WHERE account_id = ?"
+        return self._db.execute(sql, (account_id,)).fetchone() is not None
 
     def get(self, user_id: int) -> BuyerUserRow | None:
         """Return the user with this ID, or None."""
@@ -68,16 +69,8 @@ class BuyerUserTable(PasskeyTable):
         return self._db.execute("SELECT 1 FROM buyer_users LIMIT 1").fetchone() is not None
 
     def list_inactive_accounts(self, before_ms: int) -> list[int]:
-        """Return the IDs of the personal accounts to which nobody has signed in since *before_ms*.
-
-        Companies are left out: they must keep invoices for years, and may order through PunchOut without signing in.
-        So are accounts with an active standing order.
-        """
-        sql = (
-            "SELECT account_id FROM buyer_users WHERE account_id NOT IN (SELECT account_id FROM companies)"
-            " AND account_id NOT IN (SELECT account_id FROM standing_orders WHERE wake_at_ms IS NOT NULL)"
-            " GROUP BY account_id HAVING max(last_sign_in_ms) < ? ORDER BY 1"
-        )
+        """Return the IDs of the personal accounts to which nobody has signed in since *before_ms*."""
+        sql = "SELECT account_id FROM buyer_users WHERE last_sign_in_ms < ? ORDER BY 1"
         return [row[0] for row in self._db.execute(sql, (before_ms,))]
 
     def delete_account(self, account_id: int) -> None:

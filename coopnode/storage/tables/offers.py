@@ -1,4 +1,4 @@
-"""Offers at negotiated prices that this node's member has made, and the requests for quotation sent from here."""
+"""Offers at negotiated prices that this node's member has made."""
 
 from __future__ import annotations
 
@@ -20,22 +20,8 @@ class OfferRow:
     order_thread: bytes | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class SentRfqRow:
-    """One seller's copy of a request for quotation."""
-
-    thread_id: bytes
-    rfq_id: bytes
-    account_id: int
-    requester: str
-    """The email address of the company's user, until they have been told of a quote."""
-    created_at_ms: int
-    purchase_id: bytes | None = None
-    """The checkout in which a company has accepted the quote."""
-
-
 class OfferTable:
-    """Access to the `offers` and `sent_rfqs` tables."""
+    """Access to the `offers` table."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -65,21 +51,3 @@ class OfferTable:
     def delete_unused(self, expired_before_ms: int) -> None:
         """Delete the offers that expired before the given time without an order."""
         self._db.execute("DELETE FROM offers WHERE order_thread IS NULL AND until_ms < ?", (expired_before_ms,))
-
-    def save_rfq(self, rfq: SentRfqRow) -> None:
-        """Insert or replace one seller's copy of a request for quotation."""
-        self._db.execute("INSERT OR REPLACE INTO sent_rfqs VALUES (?, ?, ?, ?, ?, ?)", astuple(rfq))
-
-    def get_rfq(self, thread_id: bytes) -> SentRfqRow | None:
-        """Return the request for quotation in an order thread, or None."""
-        row = self._db.execute("SELECT * FROM sent_rfqs WHERE thread = ?", (thread_id,)).fetchone()
-        return None if row is None else SentRfqRow(*row)
-
-    def list_rfq_ids(self, account_id: int, limit: int, since_ms: int = 0) -> list[bytes]:
-        """Return the IDs of a buyer's latest requests for quotation, newest first."""
-        rows = self._db.execute(
-            "SELECT DISTINCT rfq_id, created_at_ms FROM sent_rfqs WHERE account_id = ? AND created_at_ms >= ?"
-            " ORDER BY created_at_ms DESC, rfq_id LIMIT ?",
-            (account_id, since_ms, limit),
-        )
-        return [row[0] for row in rows]

@@ -447,12 +447,11 @@ class OrderTable:
 
         These are orders last updated before *inactive_before_ms*, and closed orders last updated before
         *ended_before_ms*. A closed order also qualifies once the guest's link is revoked and all its messages are
-        delivered. Orders in a buyer's account never do, nor a company's open quotes.
+        delivered. Orders in a buyer's account never do.
         """
         rows = self._db.execute(
             "SELECT thread FROM orders WHERE side = 'guest'"
             " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
-            " AND NOT (status = 'quoted' AND EXISTS (SELECT 1 FROM sent_rfqs WHERE sent_rfqs.thread = orders.thread))"
             " AND (updated_at_ms < ?"
             " OR status NOT IN ('ordered', 'accepted', 'shipped') AND (updated_at_ms < ?"
             "  OR cart_id IS NULL AND NOT EXISTS ("
@@ -463,7 +462,6 @@ class OrderTable:
 
     def delete_guest_order(self, thread_id: bytes) -> None:
         """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
-        self._db.execute("DELETE FROM sent_rfqs WHERE thread = ?", (thread_id,))
         self._db.execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
 
 

@@ -11,14 +11,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
-from coopnode.sales.guests.rpc_schemas import (
-    BlockBuyer,
-    CloseCompany,
-    EraseGuestData,
-    GetGuestSettings,
-    ListCompanies,
-    SetGuestLimits,
-)
+from coopnode.sales.guests.rpc_schemas import BlockBuyer, EraseGuestData, GetGuestSettings, SetGuestLimits
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
@@ -34,17 +27,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        settings, hosted = (
-            await admin.execute(request, GetGuestSettings()),
-            await admin.execute(request, ListCompanies()),
-        )
+        settings = await admin.execute(request, GetGuestSettings())
 
         def build(_: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "form": {name: form.get(name, str(value)) for name, value in asdict(settings.limits).items()},
                 "guest_email": form.get("email", ""),
                 "entered_buyer": form.get("buyer", ""),
-                "companies": hosted.companies,
                 "blocked": settings.blocked,
                 "members": catalog.list_members(include_hidden=True),
                 "error_message": error_message,
@@ -80,15 +69,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error))
         return see_other(PATH, done="guest_erased")
 
-    async def close_company(request: web.Request, form: Form) -> web.StreamResponse:
-        """Delete the company account with the ID `company`."""
-        try:
-            await admin.execute(request, CloseCompany(form.get("company", "")))
-        except NodeError as error:
-            return await render(request, {}, translate_message(error))
-        return see_other(PATH, done="saved")
-
-    yield admin.form_route(f"{PATH}/close-company", close_company, CloseCompany)
     yield admin.form_route(f"{PATH}/erase", erase_guest, EraseGuestData)
     yield admin.page_route(PATH, show_guest_settings, GetGuestSettings)
     yield admin.form_route(PATH, save_limits, SetGuestLimits)

@@ -6,7 +6,7 @@ Protocol statuses are translated into what has happened and who needs to act nex
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -27,7 +27,7 @@ from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentOptionSch
 from coopnode.sales.schemas import ShipmentSchema
 
 if TYPE_CHECKING:
-    from coopnode.modules.companies.spend import CompanyOrder
+    pass
 
 _ = i18n._
 ngettext = i18n.ngettext
@@ -225,17 +225,20 @@ def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
     return [("add", _format_cart_item(offer, offer.quantity)) for offer in offers if offer.cost_minor is not None]
 
 
-def get_reorder_cart_fields(orders: Sequence[OrderView | CompanyOrder]) -> list[tuple[str, str]]:
+def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]]:
     """Return the form fields that add these orders' products to the cart.
 
     Deposits, delivery services and quoted items from outside the catalog are left out.
     """
     items: list[tuple[str, Quantity, str]] = []
     for order in orders:
-        if not isinstance(order, OrderView):
-            items += [(order.seller.hex(), line.quantity, line.sku) for line in order.lines if not line.is_deposit]
-        elif not order.pickups and not (isinstance(order, CheckoutOrderView) and order.is_waiting_for_stops):
+        if not order.pickups and not (isinstance(order, CheckoutOrderView) and order.is_waiting_for_stops):
             items += [(order.member, item.quantity, item.sku) for item in order.requested_items if item.sku]
+    return get_cart_fields(items)
+
+
+def get_cart_fields(items: Iterable[tuple[str, Quantity, str]]) -> list[tuple[str, str]]:
+    """Return the form fields that add (seller, quantity, SKU) to the cart, except items from outside the catalog."""
     return [
         ("add", f"{seller}:{quantity}:{sku}") for seller, quantity, sku in items if not re.fullmatch("#[0-9]+", sku)
     ]

@@ -30,9 +30,7 @@ from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
-from coopnode.modules.companies.tables import CompanyRow, CompanyTable
 from coopnode.modules.goal_rooms import filters as goal_room_filters
-from coopnode.modules.punchout import connections as punchout
 from coopnode.modules.storefronts import frame as storefront_frame
 from coopnode.node import audit_descriptions
 from coopnode.node.runtime import NodeRuntime
@@ -107,20 +105,12 @@ def has_permission(tx: Transaction, node: NodeRuntime, visitor: PageVisitor, per
     return current is not None and current.can(permission)
 
 
-def find_punchout_company(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> CompanyRow | None:
-    """Return the company from whose procurement system the visitor has come, or None."""
-    session = punchout.find_session(tx, node.context, visitor.buyer_token) if visitor.buyer_token else None
-    return None if session is None else tx.table(CompanyTable).get(session.account_id)
-
-
 def load_customer_id(tx: Transaction, node: NodeRuntime, visitor: PageVisitor) -> bytes | None:
     """Return the ID of the member or company that the visitor buys for, or None for a consumer."""
-    if (company := find_punchout_company(tx, node, visitor)) is not None:
-        return company.customer_id
-    if has_permission(tx, node, visitor, Permission.PURCHASING_WRITE):
+    business = sign_in.find_business(tx, node.context, visitor.buyer_token)
+    if not (business and business.transfer_path) and has_permission(tx, node, visitor, Permission.PURCHASING_WRITE):
         return node.context.member_id
-    session = sign_in.find_session(tx, node.context, visitor.buyer_token)
-    return None if session is None or session.access is None else session.access.company.customer_id
+    return None if business is None else business.customer_id
 
 
 class _TemplateEnvironment(jinja2.Environment):
@@ -281,7 +271,7 @@ async def render_page(
             "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
             "sponsors": membership and sponsors.list_sponsors(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
-            "punchout_company": find_punchout_company(tx, node, visitor),
+            "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,
             "panel_page": PanelPage(tx, node, catalog, request),
             "module_pages": partial(_list_module_pages, tx),

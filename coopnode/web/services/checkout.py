@@ -18,8 +18,6 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.modules.companies import purchases
-from coopnode.modules.companies.tables import PurchaseStatus
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.modules.pickup_routes import consolidation
 from coopnode.node.runtime import NodeRuntime
@@ -114,11 +112,6 @@ class CheckoutService:
         Raises NodeError if a guest limit is reached, or InvalidInputError.
         """
         node = self._node
-        already_placed = await node.read(
-            lambda tx: bool(tx.orders.list_by_cart(checkout.hash_access_token(access_token)))
-        )
-        if not already_placed and seat == buyer_automation.GUEST_SEAT:
-            await self._checkout_quota.acquire(request)
 
         def place(tx: Transaction) -> bool:
             return checkout.check_out(
@@ -132,20 +125,17 @@ class CheckoutService:
                 verified_email=verified_email,
             )
 
-        if not already_placed and await node.run_action(place):
-            await _wait_while(node, lambda tx: _is_response_expected(tx, access_token))
+        if not await node.read(lambda tx: tx.orders.list_by_cart(checkout.hash_access_token(access_token))):
+            await self.run_checkout(request, access_token, place, is_guest=seat == buyer_automation.GUEST_SEAT)
 
-    async def submit_purchase(
-        self, request: web.Request, user_id: int, access_token: str, content: purchases.PurchaseRequest
+    async def run_checkout(
+        self, request: web.Request, access_token: str, place: Callable[[Transaction], object], *, is_guest: bool = True
     ) -> None:
-        """Like `place_orders` for a company's user. The guest limits apply, since anyone can register a company."""
-        node = self._node
-        await self._checkout_quota.acquire(request)
-        purchase = await node.run_action(
-            lambda tx: purchases.submit_purchase(tx, node.context, user_id, access_token, content)
-        )
-        if purchase.status is PurchaseStatus.ORDERED:
-            await _wait_while(node, lambda tx: _is_response_expected(tx, access_token))
+        """Run *place* within the guest limits. If it returns a true value, wait briefly for the sellers."""
+        if is_guest:
+            await self._checkout_quota.acquire(request)
+        if await self._node.run_action(place):
+            await _wait_while(self._node, lambda tx: _is_response_expected(tx, access_token))
 
     async def check_room_limit(self, request: web.Request) -> None:
         """Count a guest's new goal room or invitation against the hourly quota. Raises NodeError."""

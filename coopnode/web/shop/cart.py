@@ -77,7 +77,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "location": location,
                 "alternatives": find_alternatives(tx, catalog, estimate.seller_carts),
                 "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
-                "is_company": catalog.customer_id not in (None, node.context.member_id),
                 "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
                 "notices": storefront_views.list_revoked_items(tx, node.context, catalog, cart),

@@ -8,39 +8,35 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from typing import ClassVar
 
 from aiohttp import web
 from msgspec.structs import replace
 from yarl import URL
 
-from coopnode.accounts.buyers import saved_details
+from coopnode.accounts.buyers import saved_details, sign_in
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message, get_locale
 from coopnode.common.permissions import Permission
 from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.companies.account_pages import checkout as company_checkout
-from coopnode.modules.companies.purchases import ORDERS_PATH
-from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.punchout.shop import TRANSFER_PATH
-from coopnode.modules.standing_orders import operations as standing_orders
-from coopnode.modules.standing_orders.forms import parse_number
-from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder
 from coopnode.modules.storefronts import views as storefront_views
 from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.sales import addresses
 from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import ShoppingCart
 from coopnode.sales.discounts.pricing import open_catalog
+from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
@@ -53,7 +49,6 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.filters import is_stale
 from coopnode.web.rendering.templates import (
     CART_PATH,
-    find_punchout_company,
     get_visitor,
     load_customer_id,
     render_page,
@@ -79,6 +74,42 @@ from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")
 
 
+@dataclasses.dataclass
+class CheckoutExtension:
+    """A module's part in one request for the checkout. Any method may raise NodeError."""
+
+    template: ClassVar[str] = ""
+    """Extends and replaces `shop/checkout.html`."""
+    node: NodeRuntime
+    request: web.Request
+    form: dict[str, str]
+    buyer: BuyerSession | None
+    is_member: bool
+
+    def complete_form(self, tx: Transaction) -> None:
+        """Change the form before the cart is priced."""
+
+    def build_values(self, tx: Transaction, review: CheckoutReview) -> Json:
+        """Return further values for the template."""
+        return {}
+
+    def check(self, tx: Transaction) -> None:
+        """Refuse the form before anything is ordered."""
+
+    def take_over(
+        self, review: CheckoutReview, orders: Sequence[SellerOrderDraft], request_fields: Json
+    ) -> Callable[[Transaction], object] | None:
+        """Return what to run in place of a guest's checkout, under the same limits."""
+        return None
+
+    async def confirm(self, checkout_id: bytes) -> None:
+        """Follow up on the checkout. A repeated submission calls it again."""
+
+
+EXTENSIONS = Providers[type[CheckoutExtension]]("checkout")
+"""By form field. One takes part if its field is filled in, or if the visitor's `BusinessBuyer` names it."""
+
+
 @dataclasses.dataclass(slots=True)
 class _CheckoutState:
     """One request's view of the checkout."""
@@ -91,6 +122,7 @@ class _CheckoutState:
     is_member: bool
     buyer: BuyerSession | None
     """None unless a buyer with an account orders for themselves."""
+    extensions: Sequence[CheckoutExtension]
     errors: FormErrors = dataclasses.field(default_factory=FormErrors)
     changes: Sequence[Message] = ()
 
@@ -105,7 +137,7 @@ class _CheckoutPage:
         is_member, context = await self._auth.is_allowed(request, Permission.PURCHASING_WRITE), self._node.context
         form = await self._node.read(_get_defaults, context, await load_cart(self._node, request), is_member)
         if not is_member and (buyer := await self._buyer_auth.find_session(request)):
-            form |= await self._node.read(get_checkout_defaults, buyer.user, request)
+            form |= await self._node.read(get_checkout_defaults, buyer, request)
         form["access_token"] = cart_checkout.generate_access_token(context.env)
         return await self._render(await self._load_state(request, form, is_member=is_member))
 
@@ -125,7 +157,7 @@ class _CheckoutPage:
         def load_review(tx: Transaction) -> CheckoutReview | None:
             # In the same snapshot, or the second click of a double click would find the first one's goods sold out.
             cart_id = cart_checkout.hash_access_token(form["access_token"])
-            if tx.orders.list_by_cart(cart_id) or tx.table(CompanyTable).get_purchase(cart_id):
+            if tx.orders.list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(tx, cart_id):
                 return None
             customer_id = load_customer_id(tx, node, get_visitor(request, node))
             return self._build_review(tx, open_catalog(tx, node.context, self._cache, customer_id), state)
@@ -147,8 +179,14 @@ class _CheckoutPage:
 
     async def _load_state(self, request: web.Request, form: dict[str, str], *, is_member: bool) -> _CheckoutState:
         buyer = None if is_member else await self._buyer_auth.find_session(request)
-        if company_checkout.TOKEN_FIELD in form or (buyer is not None and buyer.access is not None):
-            await self._node.read(company_checkout.complete_form, buyer, form, request.method == "POST")
+        required = buyer and buyer.business and buyer.business.checkout_extension
+        extensions = [
+            create(self._node, request, form, buyer, is_member)
+            for name in EXTENSIONS.list_names()
+            if (form.get(name) or name == required) and (create := EXTENSIONS.find(name))
+        ]
+        for extension in extensions:
+            await self._node.read(extension.complete_form)
         cart, own_id = await load_cart(self._node, request), self._node.context.member_id
         if is_member:  # members cannot buy from themselves, so their own items stay in the cart
             cart = cart.remove_items(item.key for item in cart.items if item.seller == own_id)
@@ -157,7 +195,7 @@ class _CheckoutPage:
             region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
         lookup = await look_up_location(self._node, self._cache, cart.near, get_client_key(request))
-        return _CheckoutState(request, form, cart, lookup.to_location(), is_member, buyer)
+        return _CheckoutState(request, form, cart, lookup.to_location(), is_member, buyer, extensions)
 
     def _build_review(self, tx: Transaction, catalog: CatalogReader, state: _CheckoutState) -> CheckoutReview:
         estimate = self._service.estimate_cart(tx, catalog, state.cart, state.location)
@@ -174,7 +212,7 @@ class _CheckoutPage:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             review = self._build_review(tx, catalog, state)
-            return {
+            values = {
                 "review": review,
                 "form": state.form,
                 "errors": state.errors,
@@ -183,26 +221,26 @@ class _CheckoutPage:
                 "countries": list_countries(addresses.list_country_codes()),
                 "get_address_rules": addresses.get_address_rules,
                 "is_member": state.is_member,
-                "company": company_checkout.build_context(tx, self._node.context, state.buyer, state.form, review)
-                if state.buyer and state.buyer.access
-                else None,
                 "buyer": state.buyer and state.buyer.user,
-                "saved_addresses": saved_details.list_addresses(tx, state.buyer.user.account_id) if state.buyer else {},
+                "saved_addresses": saved_details.list_addresses(tx, state.buyer.buying_account_id)
+                if state.buyer
+                else {},
                 "retention_days": config.guest_retention_days,
                 "can_email": bool(config.smtp_server) and not state.is_member,
             }
+            for extension in state.extensions:
+                values |= extension.build_values(tx, review)
+            return values
 
-        page = await render_page(self._node, self._cache, state.request, "shop/checkout.html", build, status=status)
+        template = next(filter(None, (extension.template for extension in state.extensions)), "shop/checkout.html")
+        page = await render_page(self._node, self._cache, state.request, template, build, status=status)
         return mark_no_store(page)
 
     async def _place_orders(self, state: _CheckoutState, review: CheckoutReview) -> None:
         """Order what the buyer has reviewed, unless the form has errors. Raises NodeError."""
         form, request = state.form, state.request
-        if form.get("repeat"):
-            if state.buyer is None and not state.is_member:
-                raise InvalidInputError("Sign in again to repeat this order, or order it only once.")
-            account_id = 0 if state.buyer is None else state.buyer.user.account_id
-            await self._node.read(standing_orders.check_can_create, account_id, parse_number(form["repeat"]))
+        for extension in state.extensions:
+            await self._node.read(extension.check)
         orders = [
             to_seller_order(replace(order, payment_method=form.get(f"payment_method{index}", "")[:MAX_NAME_BYTES]))
             for index, order in enumerate(review.build_orders())
@@ -214,10 +252,10 @@ class _CheckoutPage:
             "language": get_locale(),
             "return_url": f"{scheme}://{request.host}{prefix}{RETURN_PATH}",  # where the browser has its cookies
         }
-        if state.buyer is not None and state.buyer.access is not None:
-            purchase = company_checkout.build_request(form, orders, details, needs_address=review.needs_address)
-            await self._service.submit_purchase(request, state.buyer.user.user_id, form["access_token"], purchase)
-            return
+        for extension in state.extensions:
+            if place := extension.take_over(review, orders, details):
+                await self._service.run_checkout(request, form["access_token"], place)
+                return
         customer = checkout_form.parse_customer(
             form, state.errors, needs_address=review.needs_address, is_guest=not state.is_member
         )
@@ -239,12 +277,11 @@ class _CheckoutPage:
             for order in checkout_form.parse_orders(state.form)
             for item in order.items
         )
-        purchase = await node.read(
-            lambda tx: tx.table(CompanyTable).get_purchase(cart_checkout.hash_access_token(access_token))
-        )
-        if purchase is not None:
-            await self._repeat(state)
-            response = see_other(f"{ORDERS_PATH}/{purchase.number}", remaining=str(len(remaining.items)))
+        checkout_id = cart_checkout.hash_access_token(access_token)
+        if purchase := await node.read(guest_hooks.find_business_checkout.run_until_result, checkout_id):
+            for extension in state.extensions:
+                await extension.confirm(checkout_id)
+            response = see_other(purchase.path, remaining=str(len(remaining.items)))
             await save_cart(node, request, remaining, response)
             return response
         must_pay = await node.read(cart_checkout.is_payment_expected, node.context, access_token)
@@ -252,20 +289,10 @@ class _CheckoutPage:
         await save_cart(node, request, remaining, response)
         if not state.is_member:
             await self._buyer_auth.remember_checkout(request, response, access_token)
-        await self._repeat(state)
+        for extension in state.extensions:
+            await extension.confirm(checkout_id)
         await prepare_payment(node, request, response, access_token)
         return response
-
-    async def _repeat(self, state: _CheckoutState) -> None:
-        """Start a standing order for the checkout, if the buyer has asked for one."""
-        if state.form.get("repeat") and (state.buyer is not None or state.is_member):
-            context, user_id = self._node.context, 0 if state.buyer is None else state.buyer.user.user_id
-            checkout_id = cart_checkout.hash_access_token(state.form["access_token"])
-            with suppress(InvalidInputError):  # every seller has declined, which the next page says
-                creation = CreateStandingOrder("", parse_number(state.form["repeat"]))
-                await self._node.run_action(
-                    lambda tx: standing_orders.repeat_checkout(tx, context, checkout_id, creation, user_id)
-                )
 
 
 def create_routes(node: NodeRuntime, cache: CatalogCache, service: CheckoutService) -> Iterator[web.RouteDef]:
@@ -274,9 +301,13 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, service: CheckoutServi
 
     async def handle(request: web.Request) -> web.Response:
         """Show or submit the checkout. A visitor from a procurement system orders there instead."""
-        visitor = get_visitor(request, node)
-        if visitor.buyer_token and await node.read(find_punchout_company, node, visitor) is not None:
-            return see_other(TRANSFER_PATH)
+        token = get_visitor(request, node).buyer_token
+        if (
+            token
+            and (business := await node.read(sign_in.find_business, node.context, token))
+            and business.transfer_path
+        ):
+            return see_other(business.transfer_path)
         return await (page.submit if request.method == "POST" else page.show)(request)
 
     yield web.get(CHECKOUT_PATH, handle)

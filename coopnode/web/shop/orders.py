@@ -22,9 +22,6 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.companies import purchases
-from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.standing_orders.models import is_repeated
 from coopnode.modules.storefronts.frame import get_referral
 from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
@@ -33,6 +30,7 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
+from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import order_file
 from coopnode.sales.schemas import TransferFileRequest
@@ -91,7 +89,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
-            purchase = tx.table(CompanyTable).get_purchase(checkout.hash_access_token(access_token))
+            purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout.hash_access_token(access_token))
             return {
                 "orders": orders,
                 "referral": get_referral(request, node.context)
@@ -107,7 +105,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
                 else None,
                 "is_in_account": tx.buyer_accounts.has_checkout(checkout.hash_access_token(access_token)),
-                "is_repeated": is_repeated(tx, checkout.hash_access_token(access_token)),
                 "retention_days": node.context.config.guest_retention_days,
                 "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout.hash_access_token(access_token))
                 is EmailConsent.PENDING,
@@ -157,11 +154,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         def add_event(tx: Transaction) -> None:
             (kind, fields), thread_id = _parse_buyer_event(form), form.get("order", "")
-            purchase = tx.table(CompanyTable).get_purchase(checkout.hash_access_token(access_token))
-            if purchase is not None and session is not None and kind in checkout.COMMITTING_EVENTS:
-                user_id = session.user.user_id
-                return purchases.accept_change(tx, node.context, user_id, purchase.number, thread_id, kind, fields)
-            return checkout.submit_buyer_event(tx, node.context, access_token, thread_id, kind, fields)
+            user_id = None if session is None else session.user.user_id
+            checkout.submit_buyer_event(tx, node.context, access_token, thread_id, kind, fields, user_id=user_id)
 
         try:
             await node.run_action(add_event)
@@ -283,13 +277,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         a company's need one of its users, so that the link is of no use to someone who has left.
         """
         order_rows = await node.read(checkout.list_checkout_orders, access_token)
-        if (
-            purchase := await node.read(lambda tx: tx.table(CompanyTable).get_purchase(order_rows[0].cart_id))
-        ) is not None:
+        if purchase := await node.read(guest_hooks.find_business_checkout.run_until_result, order_rows[0].cart_id):
             session = await buyer_auth.find_session(request)
             if session is None:
                 return mark_no_store(see_other(SIGN_IN_PATH, next=f"/order/{access_token}"))
-            if session.access is None or not purchases.can_view(session.access, purchase):
+            if not await node.read(purchase.can_view, session.user.user_id):
                 raise NotFoundError("Order not found.")
         is_allowed = order_rows[0].side == GUEST_SIDE or await auth.is_allowed(request, permission)
         return None if is_allowed else mark_no_store(see_other("/login"))

@@ -11,7 +11,6 @@ from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.modules.goal_rooms import shop as goal_rooms
 from coopnode.modules.guides import shop as guide_pages
-from coopnode.modules.punchout import shop as punchout
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.modules.shopping.shop import lists as shopping_pages
 from coopnode.modules.shopping.shop import trips
@@ -66,7 +65,6 @@ def create_routes(
     yield from cart.create_routes(node, cache, checkout)
     yield from checkout_page.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
-    yield from punchout.create_routes(node, cache)
     yield from withdrawals.create_routes(node, cache)
     yield from account_routes.create_routes(node, cache)
     yield from goal_rooms.create_routes(node, cache, checkout)

@@ -10,6 +10,7 @@ from aiohttp import web
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import users
@@ -20,6 +21,13 @@ from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shop.account.session import BuyerAuth
 
+_NOTICES = {
+    "applied": Message("Application sent."),
+    "imported": Message(
+        "The company account has been imported. Close it on the old site once its orders there are finished."
+    ),
+}
+"""Messages by the URL's `done` parameter."""
 CompanyAction = Callable[[Transaction, CompanyAccess, Form], object]
 
 
@@ -43,11 +51,14 @@ class CompanyPage:
         self, request: web.Request, session: BuyerSession, form: Form | None = None, error: NodeError | None = None
     ) -> web.Response:
         """Show the page, with a rejected *form* and its *error* if there is one."""
-        if session.access is None and error is None:
+        if session.business is None and error is None:
             return see_other(COMPANY_PATH)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            values = self.build(tx, catalog, users.require_access(tx, session.user.user_id, self.roles), request)
+            access = users.require_access(tx, session.user.user_id, self.roles)
+            values = get_layout_values(access) | self.build(tx, catalog, access, request)
+            if notice := _NOTICES.get(request.query.get("done", "")):
+                values["notice"] = notice
             return values if form is None else values | {"form": form}
 
         return await self.auth.render(request, session, f"company/{self.template}", build, error=error)
@@ -80,6 +91,11 @@ class CompanyPage:
             return see_other(self.path, done="saved")
 
         return self.form_route(suffix, handle)
+
+
+def get_layout_values(access: CompanyAccess) -> Json:
+    """Return what `company/layout.html` needs."""
+    return {"access": access, "CompanyRole": CompanyRole}
 
 
 def parse_limit(form: Form, name: str, access: CompanyAccess) -> int | None:

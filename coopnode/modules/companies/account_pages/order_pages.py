@@ -60,7 +60,7 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     async def show(request: web.Request, session: BuyerSession) -> web.Response:
         """List the purchases, those that await approval first. A buyer without a company can register one."""
-        if session.access is None:
+        if session.business is None:
             return await settings_pages.show_registration(auth, request, session)
         return await CompanyPage(auth, COMPANY_PATH, "orders", build).show(request, session)
 

@@ -87,7 +87,7 @@ def create_registration_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                     lambda tx: transfer.import_company(tx, node.context, session.user.user_id, archive)
                 )
         except NodeError as error:
-            if session.access is not None:
+            if session.business is not None:
                 raise
             return await show_registration(auth, request, session, {"is_import": "1"}, error)
         return see_other(COMPANY_PATH, done="imported")
@@ -178,7 +178,7 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     async def leave(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Leave the company."""
-        await node.write(users.remove_user, node.context, session.user.account_id, session.user.email)
+        await node.write(users.remove_user, node.context, session.buying_account_id, session.user.email)
         return see_other(ACCOUNT_PATH)
 
     async def close(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:

@@ -11,10 +11,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import suppliers
 from coopnode.modules.companies.account_pages.frame import CompanyPage
+from coopnode.modules.companies.suppliers import SUPPLIERS_PATH
 from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.companies.users import CompanyAccess
 from coopnode.modules.trade_accounts import views
-from coopnode.modules.trade_accounts.notifications import SUPPLIERS_PATH
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form

@@ -29,7 +29,6 @@ CREATE TABLE company_users (
     monthly_limit_minor INTEGER,
     language TEXT NOT NULL,
     user_id INTEGER,
-    personal_account_id INTEGER,
     invited_by INTEGER,
     has_punchout_secret INTEGER NOT NULL,
     PRIMARY KEY (account_id, email)

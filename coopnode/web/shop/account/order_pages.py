@@ -42,7 +42,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             tokens, total = [], 0
             if session is not None:
-                account_id, rows = session.personal_account_id, slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)
+                account_id, rows = session.user.account_id, slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)
                 tokens = order_history.list_access_tokens(tx, node.context, account_id, rows)
                 total = len(tx.buyer_accounts.list_checkouts(account_id))
             return {

@@ -3,25 +3,24 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 
 import msgspec
 from aiohttp import web
 
-from coopnode.accounts.buyers import saved_details
+from coopnode.accounts.buyers import saved_details, sign_in
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
-from coopnode.modules.companies import users as company_users
-from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.shopping import models as shopping_models
 from coopnode.modules.shopping.tables import ShoppingListRow
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.web.admin.auth import Form
 from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
@@ -31,14 +30,28 @@ ADDRESSES_PATH, LISTS_PATH = f"{ACCOUNT_PATH}/addresses", f"{ACCOUNT_PATH}/lists
 _MAX_ID = 10**9
 
 
-def create_address_routes(auth: BuyerAuth, *, for_company: bool = False) -> Iterator[web.RouteDef]:
-    """Return the routes of a buyer's address book, or of their company's delivery sites."""
-    path = f"{company_users.COMPANY_PATH}/sites" if for_company else ADDRESSES_PATH
+@dataclass(frozen=True, slots=True)
+class AddressBook:
+    """The addresses that a page edits."""
 
-    def get_account_id(tx: Transaction, session: BuyerSession) -> int:
-        if not for_company:
-            return session.personal_account_id
-        return company_users.require_access(tx, session.user.user_id, CompanyRole.ADMINISTRATOR).company.account_id
+    account_id: int
+    name: str
+    """Suggested for a new address."""
+    values: Json
+    """Further values for the template."""
+
+
+def _open_own_book(_tx: Transaction, session: BuyerSession) -> AddressBook:
+    return AddressBook(session.user.account_id, session.user.name, {})
+
+
+def create_address_routes(
+    auth: BuyerAuth,
+    path: str = ADDRESSES_PATH,
+    template: str = "addresses",
+    open_book: Callable[[Transaction, BuyerSession], AddressBook] = _open_own_book,
+) -> Iterator[web.RouteDef]:
+    """Return the routes of an address book. *open_book* raises NodeError if the user may not edit it."""
 
     async def show_addresses(
         request: web.Request, session: BuyerSession, form: Form | None = None, error: NodeError | None = None
@@ -47,19 +60,19 @@ def create_address_routes(auth: BuyerAuth, *, for_company: bool = False) -> Iter
         address_id = _get_id(request)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            saved = saved_details.list_addresses(tx, get_account_id(tx, session))
-            name = session.access.company.name if for_company and session.access else session.user.name
+            book = open_book(tx, session)
+            saved = saved_details.list_addresses(tx, book.account_id)
             return {
-                "for_company": for_company,
+                **book.values,
                 "page_path": path,
                 "addresses": saved,
                 "edited_id": address_id if address_id in saved else 0,
-                "form": form or to_address_fields(saved.get(address_id, PostalAddress(name=name))),
+                "form": form or to_address_fields(saved.get(address_id, PostalAddress(name=book.name))),
                 "get_address_rules": addresses.get_address_rules,
                 "countries": list_countries(addresses.list_country_codes()),
             }
 
-        return await auth.render(request, session, "addresses", build, error=error)
+        return await auth.render(request, session, template, build, error=error)
 
     async def save_address(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Add an address, or replace the one with the URL's `id`."""
@@ -67,7 +80,7 @@ def create_address_routes(auth: BuyerAuth, *, for_company: bool = False) -> Iter
             await auth.node.write(
                 lambda tx: saved_details.save_address(
                     tx,
-                    get_account_id(tx, session),
+                    open_book(tx, session).account_id,
                     parse_address(form),
                     _get_id(request),
                     is_default="is_default" in form,
@@ -80,7 +93,9 @@ def create_address_routes(auth: BuyerAuth, *, for_company: bool = False) -> Iter
     async def delete_address(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Delete the address with the URL's `id`."""
         address_id = _get_id(request)
-        await auth.node.write(lambda tx: tx.buyer_accounts.delete_address(get_account_id(tx, session), address_id))
+        await auth.node.write(
+            lambda tx: tx.buyer_accounts.delete_address(open_book(tx, session).account_id, address_id)
+        )
         return see_other(path)
 
     yield auth.page_route(path, show_addresses)
@@ -94,9 +109,16 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     def get_account_id(tx: Transaction, session: BuyerSession, form: Form) -> int:
         if "shared" not in form:
-            return session.personal_account_id
-        editors = CompanyRole.REQUESTER | CompanyRole.ADMINISTRATOR
-        return company_users.require_access(tx, session.user.user_id, editors).company.account_id
+            return session.user.account_id
+        business = sign_in.find_business(tx, node.context, session.token)
+        if business is None or not business.can_edit_lists:
+            raise NodeError(
+                "For this you need the role '{role}'. Ask an administrator of your company.",
+                role=str(Message("Requester")),
+                status=403,
+                code="missing_role",
+            )
+        return business.account_id
 
     async def show_lists(
         request: web.Request, session: BuyerSession, form: Form | None = None, error: NodeError | None = None
@@ -108,8 +130,8 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 rows = tx.buyer_accounts.list_lists(account_id)
                 return [(row, shopping_models.decode_list_link(row.encoded).text) for row in rows]
 
-            shared = [] if session.access is None else load(session.access.company.account_id)
-            return {"lists": load(session.personal_account_id), "shared_lists": shared}
+            shared = [] if session.business is None else load(session.business.account_id)
+            return {"lists": load(session.user.account_id), "shared_lists": shared}
 
         return await auth.render(request, session, "lists", build, form=form, error=error)
 
@@ -146,9 +168,9 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     yield auth.form_route(f"{LISTS_PATH}/delete", delete_list, page=LISTS_PATH)
 
 
-def get_checkout_defaults(tx: Transaction, user: BuyerUserRow, request: web.Request) -> dict[str, str]:
+def get_checkout_defaults(tx: Transaction, session: BuyerSession, request: web.Request) -> dict[str, str]:
     """Return the checkout's initial values, with the address that has the URL's `id` or else the default one."""
-    saved = saved_details.list_addresses(tx, user.account_id)
+    user, saved = session.user, saved_details.list_addresses(tx, session.buying_account_id)
     defaults = {"name": user.name, "email": user.email, "phone": user.phone}
     if address := saved.get(_get_id(request)) or next(iter(saved.values()), None):
         defaults |= to_address_fields(address) | {"name": address.name}

@@ -19,7 +19,6 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.modules.companies.tables import CompanyRole
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
 from coopnode.storage import Transaction
@@ -43,13 +42,8 @@ ORDERS_COOKIE_MAX_AGE_S = 180 * 86_400
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{20,64}")
 _NOTICES = {
     "saved": Message("Saved."),
-    "applied": Message("Application sent."),
     "signed_out": Message("You have signed out."),
     "deleted": Message("Your account has been deleted."),
-    "imported": Message(
-        "The company account has been imported. Close it on the old site once its orders there are finished."
-    ),
-    "company_closed": Message("The company account has been closed."),
     "confirm": Message("For your security, sign in again to make this change."),
 }
 """Messages by the URL's `done` parameter."""
@@ -115,8 +109,6 @@ class BuyerAuth:
         def build_page(tx: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "buyer": None if session is None else session.user,
-                "access": None if session is None else session.access,
-                "CompanyRole": CompanyRole,
                 "buyer_form_token": "" if session is None else admin_sessions.get_csrf_token(session.token),
                 "can_send_links": self.can_send_links,
                 "sign_in_challenge": passkeys.create_challenge(self.node.context, SIGN_IN_PURPOSE).hex(),
@@ -165,7 +157,7 @@ class BuyerAuth:
         context, tokens = self.node.context, []
         if session := sign_in.find_session(tx, context, self.get_session_token(request)):
             tokens = order_history.list_access_tokens(
-                tx, context, session.personal_account_id, slice(MAX_BROWSER_CHECKOUTS)
+                tx, context, session.user.account_id, slice(MAX_BROWSER_CHECKOUTS)
             )
         return list(dict.fromkeys([*tokens, *self.load_browser_checkouts(request)]))
 

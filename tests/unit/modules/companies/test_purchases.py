@@ -10,19 +10,22 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import purchases, registration, spend, transfer, users
 from coopnode.modules.companies.purchases import PurchaseRequest
-from coopnode.modules.companies.tables import CompanyRole, CompanyUserRow, PurchaseStatus
+from coopnode.modules.companies.rpc_schemas import CloseCompany, ListCompanies
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow, PurchaseStatus
 from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
-from coopnode.sales.guests.rpc_schemas import CloseCompany, EraseGuestData, ListCompanies
+from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.sales.orders import loading
 from coopnode.sales.orders.operations import load_order
+from coopnode.storage import Transaction
 from tests.support.companies import ADDRESS
 from tests.support.notifications import list_queued_emails
 from tests.support.rpc import rpc
@@ -46,6 +49,13 @@ def env(tmp_path: Path) -> Iterator[CompanyEnvironment]:
 def save_user(env: CompanyEnvironment, email: str, roles: CompanyRole, *limits: int | None) -> None:
     entered = CompanyUserRow(0, email, roles, *limits)  # type: ignore[arg-type]
     env.call(lambda tx, context: users.save_user(tx, context, users.require_access(tx, env.user_ids[ADMIN]), entered))
+
+
+def accept_change(tx: Transaction, context: NodeContext, user_id: int, number: int, *event: Any) -> None:
+    """Send an event for the purchase with this number, as its order page does."""
+    purchase = tx.table(CompanyTable).find_purchase(users.require_access(tx, user_id).company.account_id, number)
+    assert purchase is not None
+    checkout.submit_buyer_event(tx, context, purchases.get_access_token(context, purchase), *event, user_id=user_id)
 
 
 def test_seller_recognizes_the_company_and_sees_its_order_number(env: CompanyEnvironment) -> None:
@@ -105,8 +115,8 @@ def test_higher_price_after_approval_needs_another_approval(env: CompanyEnvironm
     with pytest.raises(NodeError, match="company's order"):
         env.act(checkout.submit_buyer_event, "t" * 28, *event)
     with pytest.raises(NodeError, match="your own request"):
-        env.act(purchases.accept_change, env.user_ids[RITA], request.number, *event)
-    env.act(purchases.accept_change, env.user_ids[ABE], request.number, *event)
+        env.act(accept_change, env.user_ids[RITA], request.number, *event)
+    env.act(accept_change, env.user_ids[ABE], request.number, *event)
     (sale,) = env.list_sales()
     assert (sale["status"], sale["total"]["minor"], sale["purchase_order_number"]) == ("accepted", 1_500, "PO-00001")
     assert env.call(lambda tx, _context: list_queued_emails(tx)) == emails
@@ -130,10 +140,10 @@ def test_quotes_kept_until_the_next_month_do_not_escape_the_monthly_limit(env: C
         clock.tick(10)
     quotes = [request_quote(env, RITA, token) for token in "ab"]
     save_user(env, RITA, CompanyRole.REQUESTER, None, 1_500)
-    env.act(purchases.accept_change, env.user_ids[ABE], *quotes[0][1:])
+    env.act(accept_change, env.user_ids[ABE], *quotes[0][1:])
     clock.tick(10)
     with pytest.raises(NodeError, match="your own request"):
-        env.act(purchases.accept_change, *quotes[1])
+        env.act(accept_change, *quotes[1])
     assert env.buy_flour(RITA, 4).status == "ordered"
 
 

@@ -12,6 +12,7 @@ import pytest
 from aiohttp import web
 from lxml import html
 
+from coopnode.common.features import get_modules
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.punchout import connections
 from coopnode.modules.punchout.tables import PunchOutTable
@@ -53,6 +54,8 @@ async def admin(tmp_path: Path) -> AsyncIterator[BuyerBrowser]:
         await shop.node.write(create_company, shop.node.context)
         browser = BuyerBrowser(shop)
         await browser.sign_in("admin@canteen.example")
+        assert (await browser.get(PATH)).status == 404
+        await shop.node.write(lambda tx: tx.modules.enable(get_modules()["punchout"]))
         assert f"{shop.url}/punchout/cxml" in (await browser.get(PATH)).text
         form = {"identity": cxml.IDENTITY, "secret": cxml.SECRET, "return_urls": cxml.RETURN_URL}
         assert (await browser.submit(PATH, **form)).status == 303

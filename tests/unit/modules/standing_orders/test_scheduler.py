@@ -20,7 +20,7 @@ from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import transfer, users
 from coopnode.modules.companies.tables import CompanyTable, PurchaseStatus
-from coopnode.modules.standing_orders import operations
+from coopnode.modules.standing_orders import operations, scheduler
 from coopnode.modules.standing_orders.rpc_schemas import (
     ChangeStandingOrder,
     CreateStandingOrder,
@@ -28,7 +28,6 @@ from coopnode.modules.standing_orders.rpc_schemas import (
     ListStandingOrders,
 )
 from coopnode.modules.standing_orders.tables import StandingOrderTable
-from coopnode.node import periodic_tasks
 from coopnode.node.registry import get_job_kind
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.buyer_automation import PriceLimit
@@ -78,7 +77,7 @@ class Site:
     def run_at(self, moment: str) -> list[tuple[str, str, str]]:
         """Run the scheduler, and return the notices that go out as (recipient, subject, text)."""
         set_time(self.shop, moment)
-        asyncio.run(periodic_tasks.run_standing_orders(cast("Any", self)))
+        asyncio.run(scheduler.run_standing_orders(cast("Any", self)))
         emails = self.company.call(take_due_emails, "https://bert.example", DeliveryChannel.EMAIL)
         return [
             (email.recipient.address if email.recipient else "", email.subject, email.body["text"])
@@ -225,7 +224,7 @@ def test_skip_pause_edit_and_end(site: Site) -> None:
 def test_deleting_the_account_ends_it(site: Site) -> None:
     site.start_as_consumer()
     export = site.company.call(personal_data.export_account, site.company.call(get_user, CLARA))
-    assert export.standing_orders[0].shipping_address == site.view().shipping_address is not None
+    assert cast("Any", export["standing_orders"])[0].shipping_address == site.view().shipping_address is not None
     site.company.act(personal_data.delete_account, site.user_id)
     assert site.company.call(lambda tx, _: tx.table(StandingOrderTable).list_due(2**60, 0, 10)) == []
 

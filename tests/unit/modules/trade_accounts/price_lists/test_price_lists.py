@@ -11,6 +11,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
+from coopnode.modules.companies import company_keys
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.price_lists import delivery
@@ -79,7 +80,7 @@ def count_rows(env: OrderEnvironment, node: str, table: str) -> int:
 
 
 def get_credentials(company: CompanyEnvironment, moves: int = 0) -> CompanyCredentials:
-    credentials = accounts.load_credentials(company.shop.net["bert"].context, company.company)
+    credentials = company_keys.load_credentials(company.shop.net["bert"].context, company.company)
     return replace(credentials, sequence=credentials.sequence + moves)
 
 

@@ -1,0 +1,37 @@
+"""The routes of a company's pages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.accounts.buyers.sign_in import BuyerSession
+from coopnode.modules.companies import users
+from coopnode.modules.companies.account_pages import frame, order_pages, price_pages, settings_pages, supplier_pages
+from coopnode.modules.companies.tables import CompanyRole
+from coopnode.modules.companies.users import COMPANY_PATH
+from coopnode.storage import Transaction
+from coopnode.web.services.container import WebServices
+from coopnode.web.shop.account.saved_pages import AddressBook, create_address_routes
+from coopnode.web.shop.account.session import BuyerAuth
+
+
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the routes under `/account/company`."""
+    auth = BuyerAuth(services.node, services.cache)
+    yield from order_pages.create_list_routes(auth)
+    yield from order_pages.create_purchase_routes(auth)
+    yield from order_pages.create_spend_routes(auth)
+    yield from supplier_pages.create_routes(auth)
+    yield from price_pages.create_routes(auth)
+    yield from settings_pages.create_registration_routes(auth)
+    yield from settings_pages.create_user_routes(auth)
+    yield from settings_pages.create_cost_center_routes(auth)
+    yield from settings_pages.create_settings_routes(auth)
+    yield from create_address_routes(auth, f"{COMPANY_PATH}/sites", "company/sites", _open_sites)
+
+
+def _open_sites(tx: Transaction, session: BuyerSession) -> AddressBook:
+    access = users.require_access(tx, session.user.user_id, CompanyRole.ADMINISTRATOR)
+    return AddressBook(access.company.account_id, access.company.name, frame.get_layout_values(access))

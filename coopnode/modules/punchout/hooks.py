@@ -1,0 +1,48 @@
+"""How PunchOut takes part in buyer accounts and orders."""
+
+from __future__ import annotations
+
+from coopnode.accounts import hooks as account_hooks
+from coopnode.accounts.hooks import BusinessBuyer
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.companies.tables import CompanyTable
+from coopnode.modules.punchout import connections
+from coopnode.modules.punchout.tables import PunchOutTable
+from coopnode.p2p import hooks as p2p_hooks
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.guests import hooks as guest_hooks
+from coopnode.sales.guests.hooks import Erasure
+from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserRow
+
+
+@account_hooks.find_business.implement
+def find_business(tx: Transaction, context: NodeContext, token: str, user: BuyerUserRow | None) -> BusinessBuyer | None:
+    """Return the company from whose procurement system the visitor has come."""
+    session = connections.find_session(tx, context, token)
+    if session is None or (company := tx.table(CompanyTable).get(session.account_id)) is None:
+        return None
+    return BusinessBuyer(company.account_id, company.customer_id, company.name, transfer_path=connections.TRANSFER_PATH)
+
+
+@guest_hooks.erase_personal_data.implement
+def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) -> dict[str, int]:
+    """Delete the data of deleted companies."""
+    for account_id in erasure.account_ids:
+        tx.table(PunchOutTable).delete_company(account_id)
+    return {}
+
+
+@p2p_hooks.run_maintenance.implement
+def run_maintenance(tx: Transaction, mailbox: MessageBox) -> None:
+    """Delete the expired sessions."""
+    tx.table(PunchOutTable).delete_sessions(mailbox.context.env.now_ms())
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Count the orders for which a procurement system still expects a confirmation or a ship notice."""
+    count = tx.table(PunchOutTable).count_open_orders()
+    return [Message("Open orders: {number}", number=count)] if count else []

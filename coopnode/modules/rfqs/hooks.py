@@ -1,0 +1,28 @@
+"""How requests for quotation take part in orders and buyer accounts."""
+
+from __future__ import annotations
+
+from coopnode.modules.companies.transfer import abandon_orders
+from coopnode.modules.rfqs.tables import SentRfqTable
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.guests import hooks as guest_hooks
+from coopnode.sales.guests.hooks import BuyerRecords, Erasure
+from coopnode.storage import Transaction
+
+
+@guest_hooks.erase_personal_data.implement
+def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) -> dict[str, int]:
+    """Cancel a deleted company's requests, and forget those whose orders are deleted."""
+    table = tx.table(SentRfqTable)
+    for account_id in erasure.account_ids:
+        if quotes := [row for rfq_id in table.list_ids(account_id) for row in tx.orders.list_by_cart(rfq_id)]:
+            abandon_orders(mailbox, quotes, quotes)
+    table.delete(erasure.account_ids, erasure.order_ids)
+    return {}
+
+
+@guest_hooks.list_retained_records.implement
+def list_retained_records(tx: Transaction) -> BuyerRecords:
+    """Keep the open quotes, which may be valid for longer than a guest's order is stored."""
+    return BuyerRecords(order_ids=tx.table(SentRfqTable).list_threads(OrderStatus.QUOTED.value))

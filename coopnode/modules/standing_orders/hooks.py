@@ -1,0 +1,46 @@
+"""How standing orders take part in buyer accounts."""
+
+from __future__ import annotations
+
+from coopnode.accounts import hooks as account_hooks
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.standing_orders import operations
+from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders
+from coopnode.modules.standing_orders.tables import StandingOrderTable
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.guests import hooks as guest_hooks
+from coopnode.sales.guests.hooks import BuyerRecords, Erasure
+from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserRow
+
+
+@account_hooks.export_personal_data.implement
+def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
+    """Return the standing orders that the user manages."""
+    listed = operations.list_standing_orders(tx, context, ListStandingOrders(), user.user_id)
+    return {"standing_orders": listed.standing_orders}
+
+
+@guest_hooks.erase_personal_data.implement
+def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) -> dict[str, int]:
+    """End the standing orders of deleted accounts."""
+    table = tx.table(StandingOrderTable)
+    for account_id in erasure.account_ids:
+        for row in table.list_by_account(account_id):
+            table.delete(row.standing_id)
+    return {}
+
+
+@guest_hooks.list_retained_records.implement
+def list_retained_records(tx: Transaction) -> BuyerRecords:
+    """Keep the accounts that still order."""
+    return BuyerRecords(tx.table(StandingOrderTable).list_active_owners())
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Count the standing orders that are not paused. Resuming one enables the module again."""
+    count = len(tx.table(StandingOrderTable).list_active_owners())
+    return [Message("Active standing orders: {number}", number=count)] if count else []

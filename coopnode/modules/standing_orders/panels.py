@@ -1,0 +1,13 @@
+"""What standing orders add to other pages."""
+
+from __future__ import annotations
+
+from coopnode.common.schemas import Json
+from coopnode.modules.standing_orders import models
+from coopnode.sales.cart.checkout import hash_access_token
+from coopnode.web.rendering.panels import PanelPage
+
+
+def checkout_status(page: PanelPage) -> Json:
+    """Say whether the checkout repeats."""
+    return {"is_repeated": models.is_repeated(page.tx, hash_access_token(page.request.match_info["access_token"]))}
