@@ -25,6 +25,13 @@ MODULE = Module(
     },
     hooks={"hooks": ["export_personal_data", "erase_personal_data", "list_retained_records", "list_obligations"]},
     routes={"account_pages": ["/account/standing-orders"]},
-    panels=["checkout_status"],
-    entry_panels=["account_tabs", "checkout_options", "checkout_review", "company_tabs", "repeat_links"],
+    panels=["checkout_actions", "checkout_status"],
+    entry_panels=[
+        "account_tabs",
+        "checkout_actions",
+        "checkout_options",
+        "checkout_review",
+        "company_tabs",
+        "repeat_links",
+    ],
 )

@@ -11,3 +11,6 @@ from coopnode.web.rendering.panels import PanelPage
 def checkout_status(page: PanelPage) -> Json:
     """Say whether the checkout repeats."""
     return {"is_repeated": models.is_repeated(page.tx, hash_access_token(page.request.match_info["access_token"]))}
+
+
+checkout_actions = checkout_status
