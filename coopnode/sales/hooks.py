@@ -7,6 +7,7 @@ before these hooks run, by an order that has one of its manifest's `order_fields
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -15,6 +16,10 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
+
+if TYPE_CHECKING:
+    from coopnode.sales.customer_accounts import CustomerAccounts
+    from coopnode.sales.orders.quotes import QuoteDraft
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,10 +49,20 @@ def take_over_sale(tx: Transaction, local: LocalOrder) -> bool:
 def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     """Act on a purchase, or on a sale whose stock is up to date and that is about to be invoiced.
 
-    Return True after sending an event on this order: it is then handled again in its new state.
+    Return True if nothing else may act on it now, as after sending an event, which has it handled again.
     """
 
 
 @Hook
 def check_order_event(tx: Transaction, local: LocalOrder, kind: OrderEventKind) -> None:
     """Raise InvalidInputError if a person on this node may not send such an event."""
+
+
+@Hook
+def quote_sale(tx: Transaction, local: LocalOrder) -> QuoteDraft | None:
+    """Price a request for something other than listings, or return None. A draft without lines rejects it."""
+
+
+@Hook
+def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
+    """Return the accounts that the module keeps. Disabled modules are asked too, for their accounting records."""

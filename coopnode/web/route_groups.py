@@ -31,7 +31,6 @@ with lazy_imports():
         products,
         reference,
         streams,
-        webhooks,
     )
     from coopnode.web.api.admin import server as admin_api
     from coopnode.web.services import image_proxy, tile_proxy
@@ -72,7 +71,6 @@ def add_route_groups(
 
     def create_other_routes() -> Iterator[web.RouteDef]:
         yield from shop_pages.create_routes(node, catalog_cache, services.shopping, services.checkout)
-        yield from webhooks.create_routes(node)
         yield from shopping.create_routes(node, catalog_cache, services.shopping)
         yield from cart.create_routes(node, catalog_cache, services.checkout)
         yield from goal_rooms.create_routes(node, services.checkout)

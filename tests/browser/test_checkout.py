@@ -13,6 +13,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.core.context import open_context
+from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.pricing_inputs import SellerTerms as PriceList
@@ -26,7 +27,7 @@ from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
     SubmitOrderAction,
 )
-from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import PHONE, check_page, expand_details

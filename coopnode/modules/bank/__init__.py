@@ -22,6 +22,8 @@ MODULE = Module(
         ),
     },
     messages={"direct_debits.mandates": ["mandate"]},
-    admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury"]},
+    admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
+    hooks={"hooks": ["list_obligations"]},
+    entry_panels=["statement_links"],
 )

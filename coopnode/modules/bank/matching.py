@@ -18,11 +18,11 @@ from coopnode.modules.bank import duplicates
 from coopnode.modules.bank.models import BankStatement, StatementEntry
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
+from coopnode.sales import customer_accounts
 from coopnode.sales.payments import recording, status
 from coopnode.sales.payments.recording import PaymentOutcome, ReportedTransaction
 from coopnode.sales.payments.references import find_payment_references
@@ -154,7 +154,9 @@ def find_sales(tx: Transaction, text: str) -> list[bytes]:
     references = find_payment_references(text)
     named = [row.thread_id for reference in references for row in tx.orders.list_by_payment_reference(reference)]
     return named + [
-        thread for reference in references for thread in tx.table(TradeAccountTable).list_collective_orders(reference)
+        thread
+        for reference in references
+        for thread in customer_accounts.get_accounts(tx).list_collective_orders(reference)
     ]
 
 

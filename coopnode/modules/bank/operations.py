@@ -26,7 +26,6 @@ from coopnode.modules.bank.rpc_schemas import (
     ReopenBankTransaction,
     StatementSummary,
     TransactionStatus,
-    TransferFile,
 )
 from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
@@ -35,6 +34,7 @@ from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders.operations import find_order
 from coopnode.sales.payments import transfers
 from coopnode.sales.payments.recording import PaymentOutcome, load_sale
+from coopnode.sales.payments.rpc_schemas import TransferFile
 from coopnode.sales.payments.status import OPEN_STATUSES
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter

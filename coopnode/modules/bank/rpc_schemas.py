@@ -11,6 +11,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.bank.models import BankStatement
+from coopnode.sales.payments.rpc_schemas import TransferFile
 
 PAGE_SIZE = 50
 UNBALANCED_STATEMENT = "unbalanced_statement"
@@ -163,22 +164,6 @@ class ReopenBankTransaction(RpcRequest[BankTransactionView], tag="bank.reopen"):
 
     permission = Permission.PAYMENTS_WRITE
     transaction: str
-
-
-class TransferView(Struct):
-    """One transfer in a pain.001 file."""
-
-    order: str
-    name: str
-    iban: str
-    amount: PriceSchema
-
-
-class TransferFile(Struct):
-    """A pain.001 file and what it pays."""
-
-    xml: str
-    transfers: list[TransferView]
 
 
 class ExportTransfers(RpcRequest[TransferFile], tag="bank.transfers"):

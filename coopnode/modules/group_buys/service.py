@@ -17,19 +17,19 @@ import msgspec
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core import own_records
-from coopnode.modules.group_buys import queries
-from coopnode.modules.group_buys.labels import (
+from coopnode.modules.group_buys import (
     CANCELLATION_MESSAGES,
     CLOSED_MESSAGE,
     DIVIDED_AGAIN_MESSAGE,
     FULL_MESSAGE,
     INVALID_SHARE_MESSAGE,
     LARGE_SHARE_MESSAGE,
+    MODULE,
     NOT_A_MEMBER_MESSAGE,
     PURCHASE_CANCELED_MESSAGE,
     SHORTAGE_MESSAGE,
+    queries,
 )
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
@@ -38,7 +38,7 @@ from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.amendments import preview_amendment
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, ShippingKind
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import (
     FOR_GROUP_BUY,
     GROUP_BUY,
@@ -54,9 +54,9 @@ from coopnode.protocol.orders.group_buys import (
 )
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, get_price, quote_matches_request
 from coopnode.protocol.orders.totals import compute_line_amount, is_deposit
-from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
+from coopnode.sales import customer_accounts
 from coopnode.sales.amendments import drafts
 from coopnode.sales.guests.limits import load_limits
 from coopnode.sales.orders import buyer_automation, customers
@@ -64,6 +64,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT
+from coopnode.sales.orders.seller_automation import reject_order, send_to_buyer
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.storage.tables.orders import OrderRow
 
@@ -101,14 +102,14 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     counted = queries.find_counted_request(order, group_buy) if group_buy else None
     if order.status is OrderStatus.ORDERED:
         number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
-        _send_event(mailbox, thread_id, order, {"event": OrderEventKind.ACCEPT.value, "number": number})
+        send_to_buyer(mailbox, thread_id, order, {"event": OrderEventKind.ACCEPT.value, "number": number})
         if group_buy is not None:
             advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote
     elif order.status is OrderStatus.REQUESTED:
         latest = queries.list_requests(order)[-1]
         reason = _get_rejection_message(mailbox, latest, counted, group_buy)
         if group_buy is None or (reason and (counted is None or group_buy.status is GroupBuyStatus.CANCELED)):
-            _reject_share(mailbox, thread_id, order, reason or CLOSED_MESSAGE)
+            reject_order(mailbox, thread_id, order, (reason or CLOSED_MESSAGE).id)
         elif group_buy.status is GroupBuyStatus.BOUGHT:  # a change crossed the quote
             advance_group_buy(mailbox, key, group_buy, must_divide=True)
         elif not reason and latest != counted:
@@ -138,14 +139,6 @@ def _replace_request(
     update_claims(mailbox, key, replace(group_buy, shares=tuple(shares)), *map(queries.get_pieces, (old, new)))
 
 
-def handle_bulk_order(mailbox: MessageBox, order: OrderState) -> None:
-    """Advance the group buy that a supplier order belongs to, if any."""
-    key = queries.get_initial_request(order).get(FOR_GROUP_BUY, "")
-    group_buy = queries.get_own_group_buy(mailbox.tx, mailbox.context, key) if key else None
-    if group_buy is not None and mailbox.context.publisher.is_up_to_date:
-        advance_group_buy(mailbox, key, group_buy)
-
-
 def advance_group_buys(mailbox: MessageBox) -> None:
     """Advance this member's group buys and delete expired ones."""
     if not mailbox.context.publisher.is_up_to_date:
@@ -155,7 +148,7 @@ def advance_group_buys(mailbox: MessageBox) -> None:
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
             queries.publish_group_buy(mailbox, key, None)
         elif group_buy.status is not GroupBuyStatus.BOUGHT:  # from then on, only messages change anything
-            with mailbox.isolate(ORDER_MESSAGE_KIND, part=f"group buy {key}"):
+            with mailbox.isolate(MODULE.name, part=f"group buy {key}"):
                 advance_group_buy(mailbox, key, group_buy)
 
 
@@ -222,9 +215,9 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
-            _reject_share(mailbox, row.thread_id, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason])
+            reject_order(mailbox, row.thread_id, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason].id)
         elif row.status == OrderStatus.ACCEPTED:
-            _send_event(
+            send_to_buyer(
                 mailbox,
                 row.thread_id,
                 load_order(mailbox, row.thread_id),
@@ -328,14 +321,14 @@ def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderS
         if share.order.number:
             _reduce_share(mailbox, share, parts)
         elif share.order.status is OrderStatus.REQUESTED and not parts:
-            _reject_share(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE)
+            reject_order(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE.id)
         elif share.order.status is OrderStatus.REQUESTED:
             body = _build_share_quote(mailbox, group_buy, purchase, parts)
             pieces = requested[index - 1]
             if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:
                 body["unavailable"] = [[sku, LIMITED_STOCK if sku in parts else SOLD_OUT] for sku in short]
             body |= payment_methods.build_quote_fields(mailbox, share.thread_id, share.order, body)
-            _send_event(mailbox, share.thread_id, share.order, body)
+            send_to_buyer(mailbox, share.thread_id, share.order, body)
 
 
 def _divide_among_shares(product: GroupBuyProduct, cost: ProductCost, shares: list[_Share]) -> list[ProductCost]:
@@ -376,7 +369,7 @@ def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Produc
     fee_minor = max(0, min(fee_minor - excess_minor, sum(part.shipping_minor for part in parts.values())))
     draft = drafts.set_shipping_fee(draft, {"fee_minor": fee_minor})
     if (body := drafts.build_event(share.order, draft, DIVIDED_AGAIN_MESSAGE.id)) is not None:
-        _send_event(mailbox, share.thread_id, share.order, body)
+        send_to_buyer(mailbox, share.thread_id, share.order, body)
 
 
 def _build_share_quote(
@@ -425,7 +418,7 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
         if order.status is not OrderStatus.REQUESTED or roster.is_member(get_party_member_id(order.buyer)):
             shares.append(_Share(row.thread_id, order, request))
         else:
-            _reject_share(mailbox, row.thread_id, order, NOT_A_MEMBER_MESSAGE)
+            reject_order(mailbox, row.thread_id, order, NOT_A_MEMBER_MESSAGE.id)
     return shares
 
 
@@ -459,8 +452,8 @@ def _get_rejection_message(
 def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
     """Return whether a member's shares together leave room for others, or the member has a trade account."""
     tx, own_id = mailbox.tx, mailbox.context.member_id
-    account = tx.table(TradeAccountTable).get(own_id, request.member_id)
-    if account is not None and account.status == AccountStatus.APPROVED:
+    account = customer_accounts.get_accounts(tx).find_terms(own_id, request.member_id)
+    if account is not None and account.is_approved:
         return True
     key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]
     others = [
@@ -505,11 +498,3 @@ def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     order = reduce_thread(mailbox.load_thread(thread_id))
     assert order is not None, "only complete orders are indexed"
     return order
-
-
-def _reject_share(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: Message) -> None:
-    _send_event(mailbox, thread_id, order, {"event": OrderEventKind.REJECT.value, "reason": reason.id})
-
-
-def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
-    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])

@@ -3,6 +3,10 @@
 from coopnode.common.features import Command, MenuEntry, Module
 from coopnode.common.i18n import Message
 
+NOTHING_TO_COLLECT = Message("There is nothing left to pick up.")
+STOP_DROPPED = Message("The delivery costs less because an order on the route was canceled.")
+CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will pick up this order.")
+
 MODULE = Module(
     __name__,
     title=Message("Pickup routes"),
@@ -15,4 +19,9 @@ MODULE = Module(
     },
     admin_routes={"admin": ["/admin/pickup-routes"]},
     menu=[MenuEntry("delivery", Message("Pickup routes"), "/admin/pickup-routes", "settings:read")],
+    hooks={"hooks": ["advance_order", "list_obligations", "order_changed", "quote_sale"]},
+    providers={"cart_consolidator": {"pickup_routes": "consolidation:consolidate_cart"}},
+    order_fields=["stops"],
+    order_texts=[NOTHING_TO_COLLECT, STOP_DROPPED, CARRIER_DROPPED],
+    panels=["order_stops"],
 )

@@ -9,9 +9,9 @@ from aiohttp import web
 
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError
-from coopnode.sales.orders.rpc_schemas import ListRouteDeliveries
-from coopnode.sales.shipping.rpc_schemas import (
+from coopnode.modules.pickup_routes.rpc_schemas import (
     ListPickupRoutes,
+    ListRouteDeliveries,
     PickupRouteTermsView,
     RemovePickupRoute,
     SetPickupRoute,

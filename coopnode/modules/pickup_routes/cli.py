@@ -8,7 +8,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
-from coopnode.sales.shipping.rpc_schemas import (
+from coopnode.modules.pickup_routes.rpc_schemas import (
     ListPickupRoutes,
     PickupRouteTermsView,
     RemovePickupRoute,
@@ -102,7 +102,7 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def list_deliveries(state: CliContext, *, as_json: bool) -> None:
     """List your open deliveries with their stops, goods and readiness."""
-    from coopnode.sales.orders.rpc_schemas import ListRouteDeliveries
+    from coopnode.modules.pickup_routes.rpc_schemas import ListRouteDeliveries
 
     result = state.execute(ListRouteDeliveries())
     if as_json:

@@ -15,15 +15,15 @@ from typing import Any
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
+from coopnode.catalog.search.seller_ranking_factors import MemberLocations, compute_distance_m
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.distances import GeoPointE7
 from coopnode.core.context import NodeContext
-from coopnode.modules.pickup_routes import service as pickup_routes
+from coopnode.modules.pickup_routes import service
 from coopnode.modules.pickup_routes.service import PickupRoute, PickupRouteTerms
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
-from coopnode.sales.cart.estimate import SellerEstimate
+from coopnode.sales.cart.estimate import ConsolidatedCart, SellerEstimate
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.schemas import ConsolidatedDeliverySchema, PickupStopSchema
 from coopnode.storage import Transaction
@@ -41,17 +41,29 @@ class ConsolidatedDelivery:
     """(seller, grams) in visiting order, as sent in the quote request."""
 
 
+def consolidate_cart(
+    tx: Transaction,
+    context: NodeContext,
+    catalog: CatalogReader,
+    estimates: Sequence[SellerEstimate],
+    destination: Mapping[str, Any],
+    locations: MemberLocations,
+) -> ConsolidatedCart | None:
+    """Return the best route for a cart as the buyer sees it, or None."""
+    best = find_best_consolidation(tx, context, estimates, destination, locations)
+    if best is None:
+        return None
+    return ConsolidatedCart(build_consolidation_view(best, catalog), apply_consolidation(estimates, best))
+
+
 def find_best_consolidation(
     tx: Transaction,
     context: NodeContext,
     estimates: Sequence[SellerEstimate],
     destination: Mapping[str, Any],
-    locations: Mapping[bytes, tuple[int, int]],
+    locations: MemberLocations,
 ) -> ConsolidatedDelivery | None:
-    """Return the route that saves the most, or None if none does or the buyer's location is unknown.
-
-    *locations* maps members to latitude and longitude in ten-millionths of a degree.
-    """
+    """Return the route that saves the most, or None if none does or the buyer's location is unknown."""
     location = destination.get("place")
     if location is None:
         return None
@@ -78,7 +90,7 @@ def find_best_consolidation(
             if offer.currency == currency
         )
         for route_terms in islice(terms, MAX_CANDIDATE_ROUTES):
-            route = pickup_routes.plan_pickup_route(route_terms, stops, buyer, destination.get("country", ""))
+            route = service.plan_pickup_route(route_terms, stops, buyer, destination.get("country", ""))
             if route is not None:
                 visits = tuple((stops[index].member_id, stops[index].grams) for index in route.stop_order)
                 candidates.append(ConsolidatedDelivery(route, visits))
@@ -124,7 +136,7 @@ def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: Catal
 
 def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) -> list[PickupRouteTerms]:
     return (
-        pickup_routes.load_route_terms(tx, member_id)
+        service.load_route_terms(tx, member_id)
         if context.require_membership().roster.is_member(member_id)
         and load_visibility(tx, context).shows_member(member_id)
         else []
@@ -133,13 +145,13 @@ def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) ->
 
 def _iter_stops(
     tx: Transaction, context: NodeContext, estimates: Sequence[SellerEstimate]
-) -> Iterator[pickup_routes.PickupStop]:
+) -> Iterator[service.PickupStop]:
     """Yield a pickup route stop for each seller in the cart who has a location and would otherwise ship."""
     for estimate in estimates:
         location = SellerTerms(tx, context, estimate.seller).get_profile().get("place")
         if location is not None and _is_shipped(estimate):
             fee_minor = estimate.shipping_methods[estimate.method_index]["fee_minor"]
-            yield pickup_routes.PickupStop(
+            yield service.PickupStop(
                 estimate.seller,
                 GeoPointE7(location["lat_e7"], location["lon_e7"]),
                 _estimate_grams(estimate),

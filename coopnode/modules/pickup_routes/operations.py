@@ -11,18 +11,25 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
-from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
-from coopnode.protocol.limits import MAX_KEY_BYTES
-from coopnode.sales.shipping.rpc_schemas import (
+from coopnode.modules.pickup_routes.route_tracking import is_route
+from coopnode.modules.pickup_routes.rpc_schemas import (
     ListPickupRoutes,
+    ListRouteDeliveries,
     PickupRouteList,
     PickupRouteTermsView,
     RemovePickupRoute,
+    RouteDeliveryList,
     SetPickupRoute,
 )
+from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
+from coopnode.protocol.limits import MAX_KEY_BYTES
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderFilter
 
 _KEY_PREFIX = b"pickup-route/"
 
@@ -74,6 +81,16 @@ def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPicku
     return PickupRouteList(get_publication_status(tx, context), routes)
 
 
+def list_route_deliveries(tx: Transaction, context: NodeContext, _: ListRouteDeliveries) -> RouteDeliveryList:
+    """Return the open sales that are consolidated deliveries."""
+    mailbox = MessageBox(tx, context)
+    order_filter = OrderFilter(OrderSide.SELLER, statuses=tuple(map(str, STATUS_FILTERS["open"])))
+    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
+    return RouteDeliveryList(
+        [load_order_view(mailbox, row.thread_id, OrderSide.SELLER) for row in rows if is_route(mailbox, row.thread_id)]
+    )
+
+
 def _make_key(name: str) -> bytes:
     return _KEY_PREFIX + "-".join(name.casefold().split()).encode()[: MAX_KEY_BYTES - len(_KEY_PREFIX)]
 
@@ -82,4 +99,5 @@ OPERATIONS = (
     mutation(SetPickupRoute, set_pickup_route),
     mutation(RemovePickupRoute, remove_pickup_route),
     query(ListPickupRoutes, list_pickup_routes),
+    query(ListRouteDeliveries, list_route_deliveries),
 )

@@ -1,7 +1,7 @@
 """Keep a consolidated delivery in step with the orders that it collects (protocol/spec/orders.md, section 6).
 
 Only the buyer's node is a party to all of these orders, so it reports the stops to the carrier, whose node adjusts the
-price and the status. Both functions depend on state alone and are safe to repeat.
+price and the status. These functions depend on state alone and are safe to repeat.
 """
 
 from __future__ import annotations
@@ -9,28 +9,22 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.modules.pickup_routes import service as pickup_routes
+from coopnode.modules.pickup_routes import CARRIER_DROPPED, NOTHING_TO_COLLECT, STOP_DROPPED, service
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, PickupStatus, ShipmentStatus
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.amendments import drafts
 from coopnode.sales.guests import expiry
-from coopnode.sales.orders import loading
-from coopnode.sales.payments.status import iter_events
+from coopnode.sales.orders import buyer_automation, loading
+from coopnode.sales.orders.loading import get_pickups, list_pickup_reports
 from coopnode.storage.tables.orders import GUEST_SIDE
 
-NOTHING_TO_COLLECT = Message("There is nothing left to pick up.").id
-STOP_DROPPED = Message("The delivery costs less because an order on the route was canceled.").id
-CARRIER_DROPPED = Message("The combined delivery was canceled. No carrier will pick up this order.").id
-AUTOMATIC_MESSAGES = frozenset({NOTHING_TO_COLLECT, STOP_DROPPED, CARRIER_DROPPED})
-"""Signed in English and translated by exact match."""
 MAX_LISTED_GOODS = 20
 _ACTIVE = (OrderStatus.ORDERED, OrderStatus.ACCEPTED, OrderStatus.SHIPPED)
 
@@ -41,31 +35,37 @@ def is_route(mailbox: MessageBox, thread_id: bytes) -> bool:
     return first is not None and "stops" in first.body
 
 
-def get_pickups(order: OrderState) -> list[EventBody]:
-    """Return the stops of a consolidated delivery as the buyer last reported them; [] for any other order.
+def order_route(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Order a pickup route once all sellers on it have responded to their own orders.
 
-    A stop that was once reported as canceled stays so, because the carrier has taken it off the price.
+    If some sellers dropped out, request a new quote without them. If all did, cancel the route.
     """
-    reports = _list_reports(order)
-    canceled = {row["member"] for report in reports for row in report if row["status"] == PickupStatus.CANCELED}
-    return [
-        {**row, "status": PickupStatus.CANCELED.value} if row["member"] in canceled else row
-        for row in (reports[-1] if reports else ())
+    authorization = mailbox.tx.orders.get_price_limit(thread_id)
+    if authorization is None or (method_index := buyer_automation.find_authorized_method(order, authorization)) is None:
+        return
+    if not buyer_automation.is_request_recent(order, mailbox.context.env.now_ms()):
+        return
+    assert order.request is not None, "a quote always follows a request"
+    sibling_orders = [
+        row for row in mailbox.tx.orders.list_by_cart(authorization.cart_id) if row.thread_id != thread_id
     ]
-
-
-def _list_reports(order: OrderState) -> list[list[EventBody]]:
-    events = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if "stops" in (order.request or {}) else ()
-    return [list(event.message.body["pickups"]) for event in events]
+    if any(row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED) for row in sibling_orders):
+        return  # called again when the last one responds
+    ready = {row.member_id for row in sibling_orders if row.number and row.status != OrderStatus.CANCELED}
+    stops = [[member_id, grams] for member_id, grams in order.request["stops"] if member_id in ready]
+    if len(stops) == len(order.request["stops"]):
+        buyer_automation.place_order(mailbox, thread_id, order, method_index)
+    elif stops:
+        _send(mailbox, thread_id, order, {**order.request, "stops": stops})
+    else:
+        _send(mailbox, thread_id, order, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT.id})
 
 
 def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> None:
     """As the buyer, tell the carrier what has changed at the stops, and cancel the delivery if none is left."""
-    if "stops" not in (route.request or {}):
-        return
     stops = _load_stop_orders(mailbox, thread_id, route)
     if route.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
-        body = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED}
+        body = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED.id}
         for stop_id, stop in stops.items():
             is_told = any(event.message.body == body for event in stop.history)
             if not is_told and _get_status(stop) in (PickupStatus.PREPARING, PickupStatus.READY):
@@ -74,8 +74,8 @@ def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> No
         return
     pickups = [_describe_stop(stop) for stop in stops.values()]
     if route.status is not OrderStatus.SHIPPED and all(row["status"] == PickupStatus.CANCELED for row in pickups):
-        _send(mailbox, thread_id, route, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT})
-    elif [pickups] != _list_reports(route)[-1:]:
+        _send(mailbox, thread_id, route, {"event": OrderEventKind.CANCEL.value, "reason": NOTHING_TO_COLLECT.id})
+    elif [pickups] != list_pickup_reports(route)[-1:]:
         _send(mailbox, thread_id, route, {"event": OrderEventKind.UPDATE_PICKUPS.value, "pickups": pickups})
 
 
@@ -89,7 +89,7 @@ def build_carrier_event(mailbox: MessageBox, route: OrderState) -> Json | None:
         price_minor = _compute_reduced_price(mailbox, route, {row["member"] for row in remaining})
         if price_minor < decode_decimal(route.lines[0].quoted["unit_price_minor"]) and not _has_discount(route):
             return drafts.build_event(
-                route, drafts.set_prices(route, {0: {"unit_price_minor": price_minor}}), STOP_DROPPED
+                route, drafts.set_prices(route, {0: {"unit_price_minor": price_minor}}), STOP_DROPPED.id
             )
     statuses = {row["status"] for row in remaining}
     if route.status is OrderStatus.ACCEPTED and statuses <= {PickupStatus.COLLECTED, PickupStatus.RECEIVED}:
@@ -110,7 +110,7 @@ def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[
     agreed_minor = int(decode_decimal(quote["lines"][0]["unit_price_minor"]))
     stops = [stop for stop in request["stops"] if stop[0] in members]
     before, after = (
-        pickup_routes.quote_pickup_route(mailbox.tx, mailbox.context, {**request, "stops": rows}).lines
+        service.quote_pickup_route(mailbox.tx, mailbox.context, {**request, "stops": rows}).lines
         for rows in (request["stops"], stops or request["stops"])
     )
     if not before or not after:

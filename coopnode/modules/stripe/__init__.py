@@ -9,4 +9,8 @@ MODULE = Module(
     description=Message("Accept cards and wallets through your own Stripe account."),
     is_opt_in=True,
     jobs={"jobs": ["stripe"]},
+    routes={"api": ["/webhooks/stripe"]},
+    hooks={"hooks": ["list_obligations"]},
+    providers={"payment_provider": {"stripe": "account:PROVIDER"}},
+    entry_panels=["payment_provider_fields"],
 )

@@ -18,10 +18,12 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
+from coopnode.modules.stripe import MODULE
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.payments import methods, status, views
+from coopnode.sales.payments.providers import PaymentProvider
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
@@ -29,8 +31,6 @@ from coopnode.storage.tables.jobs import JobRow
 STRIPE_JOB = "stripe"
 """Checks the order whose ID is its key. It repeats while the order awaits anything or was paid recently."""
 WEBHOOK_PATH = "/webhooks/stripe"
-RETURN_PATH = "/order/return"
-"""Where buyers come back from the provider's page."""
 _CREDENTIALS_KEY = "stripe_credentials"
 
 
@@ -91,6 +91,7 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
     tx.meta.set(
         _CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, _CREDENTIALS_KEY, context.env.random_bytes)
     )
+    tx.modules.enable(MODULE)
     for thread_id, _problem in list_problems(tx):
         request_check(mailbox, thread_id)
 
@@ -123,7 +124,15 @@ def request_check(mailbox: MessageBox, thread_id: bytes) -> None:
     if job := tx.jobs.get(STRIPE_JOB, thread_id.hex()):  # the new revision keeps it due if it is running now
         tx.jobs.save(replace(job, payload=payload, due_ms=0, revision=job.revision + 1))
     else:
+        tx.modules.enable(MODULE)
         tx.jobs.add(JobRow(STRIPE_JOB, thread_id.hex(), now_ms, payload, subject_id=thread_id, origin="Stripe"))
+
+
+def request_refund(mailbox: MessageBox, thread_id: bytes, amount_minor: int) -> None:
+    """Have an amount paid back with the order's next check."""
+    request_check(mailbox, thread_id)
+    refund_key = mailbox.context.env.random_bytes(16).hex()
+    update_task(mailbox, thread_id, refund_key=refund_key, refund_minor=amount_minor, refund_error="")
 
 
 def get_task(tx: Transaction, thread_id: bytes) -> PaymentTask:
@@ -155,10 +164,8 @@ def get_refundable_minor(order: OrderState) -> int:
     return max(0, min(held_minor, order.paid_minor - order.refunded_minor))
 
 
-def build_stripe_status(tx: Transaction, thread_id: bytes, order: OrderState) -> StripeOrderStatus | None:
-    """Return the seller's view of an order's Stripe payments, or None if it does not use Stripe."""
-    if status.get_payment_kind(order) is not PaymentKind.STRIPE and not status.list_payment_links(order):
-        return None
+def build_stripe_status(tx: Transaction, thread_id: bytes, order: OrderState) -> StripeOrderStatus:
+    """Return the seller's view of an order's Stripe payments."""
     job, task = tx.jobs.get(STRIPE_JOB, thread_id.hex()), get_task(tx, thread_id)
     return StripeOrderStatus(
         PriceSchema.from_minor(get_refundable_minor(order), order.currency),
@@ -191,3 +198,14 @@ def _describe_problem(job: JobRow) -> Message | None:
     if task.refund_error:
         return Message("The refund failed and the buyer has not received it: {detail}", detail=task.refund_error)
     return None
+
+
+PROVIDER = PaymentProvider(
+    save_credentials,
+    delete_unused_credentials,
+    lambda tx: WEBHOOK_PATH if has_credentials(tx) else "",
+    list_problems,
+    watch_order,
+    build_stripe_status,
+    request_refund,
+)

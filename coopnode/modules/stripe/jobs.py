@@ -38,6 +38,7 @@ from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.payments import recording, status
+from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.payments.recording import ReportedTransaction
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
@@ -185,7 +186,7 @@ class StripeReconciler:
         requested = str((order.request or {}).get("return_url", ""))
         if re.fullmatch(r"https?://[^\s?#]+", requested):
             return requested
-        return (self._host.context.config.public_url.rstrip("/") or self._host.url) + stripe_account.RETURN_PATH
+        return (self._host.context.config.public_url.rstrip("/") or self._host.url) + RETURN_PATH
 
     async def _connect(self) -> StripeGateway:
         credentials = await self._host.read(lambda tx: stripe_account.load_credentials(tx, self._host.context))

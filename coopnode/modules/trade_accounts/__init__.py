@@ -25,4 +25,8 @@ MODULE = Module(
     providers={
         "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"}
     },
+    hooks={"hooks": ["advance_order", "list_obligations", "order_changed"], "service": ["open_customer_accounts"]},
+    order_fields=["seller:on_account"],
+    panels=["dashboard_warnings"],
+    entry_panels=["discount_links"],
 )

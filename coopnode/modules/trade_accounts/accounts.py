@@ -7,12 +7,11 @@ the other side. See protocol/spec/trade-accounts.md.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.features import get_modules
 from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -29,11 +28,6 @@ from coopnode.protocol.orders.trade_accounts import (
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
-ACCOUNT_HOOKS: list[Callable[[MessageBox, TradeAccountRow, TradeAccountRow | None], None]] = [
-    lambda *args: get_modules()["trade_accounts"].load("price_lists.delivery:handle_account_change")(*args)
-]
-"""Called on the seller's node with an account and its previous state, after its terms or its home node have changed."""
-DECLINED_RETENTION_DAYS = 90
 OPTIONAL_TERMS = ("exemption_reason", "monthly_invoice", "price_list", "vat_id_verified")
 
 
@@ -54,12 +48,6 @@ def find_order_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRo
     customer_id, seller = loading.get_customer_id(mailbox, order), get_party_member_id(order.seller)
     account = None if customer_id is None else mailbox.tx.table(TradeAccountTable).get(seller, customer_id)
     return account if account is not None and account.home == get_party_member_id(order.buyer) else None
-
-
-def find_approved_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
-    """Like `find_order_account`, but None unless the account is approved."""
-    account = find_order_account(mailbox, order)
-    return account if account is not None and account.status == AccountStatus.APPROVED else None
 
 
 def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:
@@ -98,12 +86,6 @@ def send_instruction(
     body = _start_body(mailbox, message_type, account.customer_id, 0) | fields
     thread_id = mailbox.create_thread_id(TRADE_ACCOUNT, account.seller)
     mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(account.seller)], seat=1)
-
-
-def run_hooks(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAccountRow | None) -> None:
-    """Call `ACCOUNT_HOOKS`."""
-    for hook in ACCOUNT_HOOKS:
-        hook(mailbox, account, previous)
 
 
 def send_terms(mailbox: MessageBox, account: TradeAccountRow) -> None:

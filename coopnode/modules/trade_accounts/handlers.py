@@ -8,6 +8,7 @@ from typing import Any
 
 from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
+from coopnode.modules.trade_accounts.price_lists import delivery
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -17,6 +18,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, decode_private_part
 from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
+from coopnode.sales.customer_accounts import DECLINED_RETENTION_DAYS
 from coopnode.sales.guests import blocklist
 
 MAX_PENDING_PER_NODE = 200
@@ -98,7 +100,7 @@ def _apply_customer_message(
             updated_at_ms=now_ms,
         )
         is_pending = account.status == AccountStatus.PENDING
-        if is_pending and is_seller and blocklist.is_applicant_refused(tx, account):
+        if is_pending and is_seller and blocklist.is_applicant_refused(tx, account.customer_id, account.home):
             account, needs_terms = _decline(mailbox, account), True
         elif is_pending:
             notify_seller(mailbox, account, TradeEvent.APPLIED)
@@ -159,7 +161,7 @@ def _apply_terms(
         is_same_status = previous is not None and previous.status == account.status
         notify_customer(mailbox, account, TradeEvent.CHANGED if is_same_status else TradeEvent(account.status))
     if has_changed and account.seller == mailbox.context.member_id and mailbox.can_send:
-        accounts.run_hooks(mailbox, account, previous)
+        delivery.handle_account_change(mailbox, account, previous)
         balances.review_account(mailbox, account)
 
 
@@ -192,7 +194,7 @@ def _reject_value(_: object) -> None:
 
 def _run_tasks(mailbox: MessageBox) -> None:
     """Erase declined and unanswered applications, and issue the monthly invoices that are due."""
-    before_ms = mailbox.context.env.now_ms() - accounts.DECLINED_RETENTION_DAYS * DAY_MS
+    before_ms = mailbox.context.env.now_ms() - DECLINED_RETENTION_DAYS * DAY_MS
     for account in mailbox.tx.table(TradeAccountTable).list_unapproved(before_ms):
         accounts.erase_account(mailbox.tx, account)
     monthly_invoices.issue_due_invoices(mailbox)

@@ -14,6 +14,7 @@ from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts import accounts, balances
 from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
+from coopnode.modules.trade_accounts.price_lists import delivery
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -67,7 +68,7 @@ def publish_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeA
     if account.home != previous.home and account.status != AccountStatus.PENDING:
         accounts.send_terms(mailbox, account)
         balances.send_statement(mailbox, account, is_forced=True)
-        accounts.run_hooks(mailbox, account, previous)
+        delivery.handle_account_change(mailbox, account, previous)
     return account
 
 

@@ -130,6 +130,14 @@ class TradeAccountTable(ModuleTable):
         )
         return int(self._db.execute(sql, (seller, home)).fetchone()[0])
 
+    def count_open(self, own_id: bytes) -> int:
+        """Return how many accounts are not declined or, among the customers of *own_id*, not settled."""
+        accounts = {(row.seller, row.customer_id) for row in self._select("status <> 'declined'")}
+        orders = self._select_orders("balance_minor <> 0 OR uninvoiced_since_ms IS NOT NULL")
+        customers = {row.customer_id for row in orders}
+        customers.update(filter(self.get_prepaid_minor, {row.customer_id for row in self.list_credits()}))
+        return len(accounts | {(own_id, customer_id) for customer_id in customers})
+
     def delete(self, seller: bytes, customer_id: bytes) -> None:
         """Delete an account. Its orders and credit entries are accounting records, and remain."""
         self._db.execute("DELETE FROM trade_accounts WHERE seller = ? AND customer_id = ?", (seller, customer_id))

@@ -18,9 +18,6 @@ from coopnode.protocol.orders.quantities import add_quantities
 from coopnode.protocol.orders.totals import PricedLine, compute_total, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 
-REPRICED_MESSAGE = "Quantity prices and shipping were recalculated after your cancellation."
-"""The reason of the amendment that follows a buyer's partial cancellation. Translated by exact match."""
-
 
 def build_event(order: OrderState, draft: OrderState, reason: str = "") -> Json | None:
     """Return the `amend` event that turns *order* into *draft*, or None if they do not differ."""

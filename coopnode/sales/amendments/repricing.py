@@ -27,7 +27,7 @@ from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_include
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.amendments import drafts
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders import pricing
+from coopnode.sales.orders import automatic_texts, pricing
 from coopnode.sales.orders.quotes import QuoteDraft, list_shipping_methods
 from coopnode.sales.orders.tax_exemptions import SHARED_ORDER_FIELDS
 
@@ -115,7 +115,7 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> Json |
             canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
     draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
     with suppress(ProtocolError):  # the seller can still change the order by hand
-        if (body := drafts.build_event(order, draft, drafts.REPRICED_MESSAGE)) is not None:
+        if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
             reducer.validate_event(order, OrderSide.SELLER, body)
         return body
     return None

@@ -10,7 +10,7 @@ from coopnode.common.i18n import _
 from coopnode.protocol.orders import amendments
 from coopnode.protocol.orders.models import EventBody, OrderState
 from coopnode.protocol.orders.totals import is_deposit
-from coopnode.sales.amendments.drafts import REPRICED_MESSAGE
+from coopnode.sales.orders import automatic_texts
 from coopnode.sales.schemas import AmendedLineSchema, AmendmentSchema, AmountChangeSchema, OrderDiscountSchema
 
 
@@ -39,7 +39,7 @@ def build_amendment_view(order: OrderState, body: EventBody, message_id: bytes =
     reason = body.get("reason", "")
     return AmendmentSchema(
         id=message_id.hex(),
-        reason=translate_reason(reason),
+        reason=automatic_texts.translate_text(reason),
         needs_consent=amendments.needs_consent(order, amended),
         lines=lines,
         discount=compare(*(sum(share.amount_minor for share in part.allowances) for part in (old_total, total))),
@@ -64,10 +64,3 @@ def get_line_title(order: OrderState, number: int) -> str:
     if is_deposit(order.lines[number].quoted):
         return _("Deposit: {title}", title=order.lines[number - 1].quoted["title"])
     return str(order.lines[number].quoted["title"])
-
-
-def translate_reason(reason: str) -> str:
-    """Translate the reason of an automatic amendment, and return any other as it is."""
-    if reason != REPRICED_MESSAGE:
-        return reason
-    return _("Quantity prices and shipping were recalculated after your cancellation.")

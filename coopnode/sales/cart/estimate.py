@@ -6,7 +6,7 @@ It uses the same pricing code as the seller's node, so it matches the quote unle
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -14,9 +14,10 @@ import msgspec
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import UnitPriceSchema
+from coopnode.catalog.search.seller_ranking_factors import MemberLocations
 from coopnode.catalog.unit_prices import get_measure_unit
+from coopnode.common.features import Providers
 from coopnode.core.context import NodeContext
-from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -31,13 +32,15 @@ from coopnode.protocol.orders.totals import (
     list_quoted_lines,
 )
 from coopnode.protocol.treasury import statements
+from coopnode.sales import customer_accounts
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.customer_accounts import CustomerTerms
 from coopnode.sales.orders import quotes, reservations, tax_exemptions
 from coopnode.sales.orders.views import build_optional_price, build_shipping_option
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.schemas import PaymentOptionSchema
-from coopnode.sales.schemas import CartLineSchema, DeliveryDaysSchema, SellerCartSchema
+from coopnode.sales.schemas import CartLineSchema, ConsolidatedDeliverySchema, DeliveryDaysSchema, SellerCartSchema
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 
@@ -99,6 +102,22 @@ class SellerEstimate:
     def total(self) -> OrderTotal:
         """The total with the selected shipping method."""
         return self.compute_total(self.method_index)
+
+
+@dataclass(frozen=True, slots=True)
+class ConsolidatedCart:
+    """One delivery for several sellers' goods, and the cart's estimates if the buyer chooses it."""
+
+    delivery: ConsolidatedDeliverySchema
+    estimates: tuple[SellerEstimate, ...]
+
+
+CONSOLIDATORS = Providers[
+    Callable[
+        [Transaction, NodeContext, CatalogReader, Sequence[SellerEstimate], RecordBody, MemberLocations],
+        ConsolidatedCart | None,
+    ]
+]("cart_consolidator")
 
 
 def estimate_cart(
@@ -200,7 +219,7 @@ def _estimate_seller(
     )
     shipping_terms = seller_terms.list_shipping_methods() if can_sell else ()
     customer_id = None if buyer is None else buyer.member_id
-    account = None if customer_id is None else tx.table(TradeAccountTable).get(seller, customer_id)
+    account = None if customer_id is None else customer_accounts.get_accounts(tx).find_terms(seller, customer_id)
     if account is not None and account.home != context.member_id:
         account = None  # the company has moved to another site
     exemption_reason = tax_exemptions.get_exemption_reason(account, destination)
@@ -262,7 +281,7 @@ def _list_payment_options(
     context: NodeContext,
     terms: SellerTerms,
     currency: str,
-    account: TradeAccountRow | None,
+    account: CustomerTerms | None,
     *,
     is_guest: bool,
     can_collect: bool,

@@ -15,7 +15,6 @@ from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.common.errors import NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.modules.trade_accounts.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer, DiscountRule
@@ -27,6 +26,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
+from coopnode.sales.customer_accounts import CustomerContract, get_accounts
 from coopnode.sales.taxes.table import TAX_RATE_KIND, TaxTable
 from coopnode.storage import Transaction
 
@@ -100,9 +100,8 @@ class SellerTerms:
     def get_contract(self, customer: bytes) -> CustomerContract:
         """Return the seller's price lists for a member or company."""
         if customer not in self._contracts:
-            lists = list_customer_lists(self._tx, self._context.member_id, customer, self.buyer_site)
-            own_lists = (row for row in lists if row.seller == self.member_id)
-            self._contracts[customer] = CustomerContract(self._tx, own_lists, customer, self.now_ms)
+            contracts = get_accounts(self._tx).list_contracts(self._context, customer, self.buyer_site)
+            self._contracts[customer] = contracts.get(self.member_id, CustomerContract())
         return self._contracts[customer]
 
     def list_published_discounts(self) -> list[DiscountRule]:

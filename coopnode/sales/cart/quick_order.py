@@ -22,14 +22,13 @@ from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
 from coopnode.core.context import NodeContext
-from coopnode.inventory.importers import archives, fields
+from coopnode.inventory.importers import archives, code_tables, fields
 from coopnode.inventory.importers.cell_escaping import unescape_formula
 from coopnode.inventory.importers.tables import MAX_HEADER_ROW, RawRow, UnreadableFileError
-from coopnode.modules.trade_accounts.price_lists import contracts, files
-from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.p2p.remote_catalogs import is_valid_sku
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.models import MAX_CART_ITEMS, CartItem, validate_item_quantity
+from coopnode.sales.customer_accounts import get_accounts
 from coopnode.storage import Transaction
 
 MAX_CHOICES = 20
@@ -39,8 +38,8 @@ MAX_TOTAL_CHOICES = 2_000
 _MAX_FILE_ROWS, _MAX_FILE_CHARS, _MAX_COLUMNS = 100_000, 8_000_000, 200
 _MAX_CELL_CHARS, _MAX_LINE_CHARS = 200, 2_000
 _CODE_COLUMNS = {
-    "sku": files.SKU_NAMES,
-    "part_number": files.PART_NUMBER_NAMES,
+    "sku": code_tables.SKU_NAMES,
+    "part_number": code_tables.PART_NUMBER_NAMES,
     "gtin": r"(gtin|ean|upc)( ?\d+| code)?|barcode|code barres?",
 }
 _COLUMN_NAMES = _CODE_COLUMNS | {
@@ -102,10 +101,10 @@ def read_file(path: Path) -> list[QuickOrderLine]:
     with suppress(UnreadableFileError):  # `open_table` reports it
         if archives.is_archive(path, head):  # a stranger's two megabytes could unpack to hundreds
             raise InvalidInputError("{name} is not a table. Save it as CSV.", name=path.name)
-    with files.open_table(path, _is_header) as table:
+    with code_tables.open_table(path, _is_header) as table:
         for row in table.iter_raw_rows():
             if not isinstance(row, RawRow):
-                raise files.InvalidRowsError([row])
+                raise code_tables.InvalidRowsError([row])
             size_chars += len(row.cells) + sum(map(len, row.cells))
             if len(rows) >= _MAX_FILE_ROWS or size_chars > _MAX_FILE_CHARS:
                 raise _too_many_lines_error()
@@ -124,14 +123,16 @@ def _split_line(text: str) -> list[str]:
 
 
 def _is_header(cells: Iterable[str]) -> bool:
-    return not files.match_columns(cells, _COLUMN_NAMES).keys().isdisjoint(_CODE_COLUMNS)
+    return not code_tables.match_columns(cells, _COLUMN_NAMES).keys().isdisjoint(_CODE_COLUMNS)
 
 
 def _parse_rows(rows: Sequence[tuple[int, list[str]]]) -> list[QuickOrderLine]:
     code_indexes, quantity_index, seller_index, first = [0], 1, 2, 0
     for position, (_, cells) in enumerate(rows[:MAX_HEADER_ROW]):
         if _is_header(cells) and not any(cell.strip().isdigit() for cell in cells):
-            columns = {name: cells.index(names[0]) for name, names in files.match_columns(cells, _COLUMN_NAMES).items()}
+            columns = {
+                name: cells.index(names[0]) for name, names in code_tables.match_columns(cells, _COLUMN_NAMES).items()
+            }
             if "quantity" not in columns:
                 raise InvalidInputError("The header row has no column named 'quantity'. Add or rename one.")
             code_indexes = [columns[name] for name in _CODE_COLUMNS if name in columns]
@@ -183,7 +184,7 @@ class QuickOrderMatcher:
     def __init__(self, tx: Transaction, context: NodeContext, catalog: CatalogReader, search: SearchService) -> None:
         self._tx, self._catalog, self._search = tx, catalog, search
         customer_id = catalog.customer_id
-        self._lists = [] if customer_id is None else contracts.list_customer_lists(tx, context.member_id, customer_id)
+        self._contracts = {} if customer_id is None else get_accounts(tx).list_contracts(context, customer_id)
         self._sellers = frozenset(catalog.list_member_ids()) - {customer_id}
         self._sellers_by_name: dict[str, bytes] = {}
 
@@ -214,10 +215,10 @@ class QuickOrderMatcher:
         quantity = validate_item_quantity(parse_quantity_input(line.quantity))
         seller = self._find_seller(line.seller) if line.seller else None
         numbered = (
-            (row.seller, sku)
-            for row in self._lists
-            if seller in (None, row.seller)
-            for sku in self._tx.table(PriceListTable).find_skus(row.list_id, line.code)
+            (supplier, sku)
+            for supplier, contract in self._contracts.items()
+            if seller in (None, supplier)
+            for sku in contract.find_skus(line.code)
         )
         return _LineCandidates(line, quantity, seller, self._filter(numbered))
 
@@ -235,9 +236,8 @@ class QuickOrderMatcher:
 
     def _filter(self, keys: Iterable[ListingKey]) -> list[ListingKey]:
         """Return the listings of the sellers that the buyer can order from, those with a contract first."""
-        suppliers = {row.seller for row in self._lists}
         valid = {key for key in keys if key[0] in self._sellers and is_valid_sku(key[1])}
-        ranked = sorted(valid, key=lambda key: (key[0] not in suppliers, key))
+        ranked = sorted(valid, key=lambda key: (key[0] not in self._contracts, key))
         return share_first_page(ranked, MAX_CHOICES, lambda key: key[0])
 
     def _load_offers(self, rows: Iterable[_LineCandidates]) -> dict[ListingKey, ListingView | None]:

@@ -1,6 +1,6 @@
 """RPC operations for the discounts that members give each other.
 
-All members can read these discounts. Confidential ones are price lists; see `sales.price_lists`.
+All members can read these discounts. Confidential ones are price lists; see `sales.customer_accounts`.
 """
 
 from __future__ import annotations

@@ -16,11 +16,11 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.core.context import NodeContext
-from coopnode.modules.trade_accounts.price_lists.contracts import CustomerContract, list_customer_lists
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountedPrice, DiscountRule
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.customer_accounts import CustomerContract, get_accounts
 from coopnode.storage import Transaction
 
 _SellerRules = tuple[Sequence[DiscountRule], DiscountBuyer, CustomerContract]
@@ -43,7 +43,7 @@ def include_contract_offers(
     compared = [card for card in cards if card["offer_count"] > 1 and "gtin" in card and card["lowest_price_minor"]]
     if catalog.customer_id is None or not compared:
         return
-    suppliers = {row.seller for row in list_customer_lists(tx, context.member_id, catalog.customer_id)}
+    suppliers = get_accounts(tx).list_contracts(context, catalog.customer_id)
     if not suppliers:
         return
     matches = search.find_by_codes(tx, [ProductCode(card["gtin"], True, None) for card in compared])
@@ -108,7 +108,7 @@ class CustomerPrices:
             "exact_price_tiers": tiers,
         }
         if name := base_price.rule_name:
-            is_contract = any(row.name == name for row in contract.lists)
+            is_contract = name in contract.names
             discounted |= {"list_price": list_price, "discount_name": name, "is_contract_price": is_contract}
         return discounted
 
@@ -116,7 +116,7 @@ class CustomerPrices:
         if member not in self._cache:
             terms = SellerTerms(self._tx, self._context, bytes.fromhex(member))
             rules, contract = terms.list_discounts(self.customer_id), terms.get_contract(self.customer_id)
-            buyer = terms.get_discount_buyer(self.customer_id) if rules or contract.lists else None
+            buyer = terms.get_discount_buyer(self.customer_id) if rules or contract.names else None
             self._cache[member] = None if buyer is None else (rules, buyer, contract)
         return self._cache[member]
 

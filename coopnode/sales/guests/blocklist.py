@@ -9,8 +9,8 @@ import hashlib
 
 import msgspec
 
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -63,12 +63,12 @@ def is_refused(mailbox: MessageBox, order: OrderState) -> bool:
     )
 
 
-def is_applicant_refused(tx: Transaction, account: TradeAccountRow) -> bool:
+def is_applicant_refused(tx: Transaction, customer_id: bytes, home: bytes) -> bool:
     """Return whether an application for a trade account comes from a blocked buyer or through a blocked site."""
     blocked = load_blocked(tx)
-    if account.is_company:
-        return account.home.hex() in blocked or account.customer_id.hex() in blocked
-    return (node := blocked.get(account.home.hex())) is not None and node.kind == "member"
+    if len(customer_id) != MEMBER_ID_BYTES:
+        return home.hex() in blocked or customer_id.hex() in blocked
+    return (node := blocked.get(home.hex())) is not None and node.kind == "member"
 
 
 def _hash(text: str) -> str:

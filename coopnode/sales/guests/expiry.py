@@ -17,7 +17,8 @@ from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.payments import is_collected_in_person
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.guests import limits, messages
+from coopnode.sales.guests import limits
+from coopnode.sales.orders import automatic_texts
 from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind, iter_events
 from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.storage import Transaction
@@ -45,7 +46,7 @@ def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
         placed = [*iter_events(order, OrderEventKind.PLACE_ORDER)][-1].message
         stored = tx.messages.get(placed.message_id)
         assert stored is not None, "the order was derived from stored messages"
-        return OrderExpiry(stored.at_ms + limits.load_limits(tx).payment_days * DAY_MS, messages.NOT_ACCEPTED)
+        return OrderExpiry(stored.at_ms + limits.load_limits(tx).payment_days * DAY_MS, automatic_texts.NOT_ACCEPTED)
     if (order.status is not OrderStatus.ACCEPTED and not uncollected) or any(line.received for line in order.lines):
         return None
     kind, settings = get_payment_kind(order), limits.load_limits(tx)
@@ -55,13 +56,13 @@ def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
         days = (order.payment_method or {}).get("due_days", 0) + settings.payment_days * (
             2 if order.reported_paid_minor else 1
         )
-        return OrderExpiry(latest.message.sent_at_ms + days * DAY_MS, messages.NOT_PAID)
+        return OrderExpiry(latest.message.sent_at_ms + days * DAY_MS, automatic_texts.NOT_PAID)
     is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
     if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
         since_ms, (day, _hours) = latest.message.sent_at_ms, delivery_days.get_delivery_day(order)
         if day:  # the end of the pickup day, to within the time zone's offset
             since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
-        return OrderExpiry(since_ms + settings.pickup_days * DAY_MS, messages.NOT_COLLECTED)
+        return OrderExpiry(since_ms + settings.pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)
     return None
 
 
@@ -89,4 +90,4 @@ def is_expiry_event(event: OrderEvent) -> bool:
     """Return whether the seller's node ended an order with this event because it had expired."""
     body = event.message.body
     is_applied = event.side is OrderSide.SELLER and event.reason is None
-    return is_applied and str(body.get("reason", body.get("text"))) in messages.EXPIRY_MESSAGES
+    return is_applied and str(body.get("reason", body.get("text"))) in automatic_texts.EXPIRY_MESSAGES

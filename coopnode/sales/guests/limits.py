@@ -10,14 +10,14 @@ from collections.abc import Mapping
 
 import msgspec
 
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales import customer_accounts
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.guests.messages import NOT_RESERVED
 from coopnode.sales.guests.rpc_schemas import GuestLimits
+from coopnode.sales.orders.automatic_texts import NOT_RESERVED
 from coopnode.sales.payments.status import is_on_account
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
@@ -53,8 +53,7 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
     is_open = is_on_shelf or order.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
     if not is_open or "offer" in (order.quote or {}) or (order.paid_minor and order.balance_due_minor <= 0):
         return False
-    credit = tx.table(TradeAccountTable).get_order(thread_id) if is_on_account(order) else None
-    return credit is None or bool(credit.is_held)
+    return not (is_on_account(order) and customer_accounts.get_accounts(tx).is_credit_granted(thread_id))
 
 
 def is_waiting(order: OrderState) -> bool:

@@ -12,10 +12,10 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.proposal_builder import resolve_member
 from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales import customer_accounts
 from coopnode.sales.guests import blocklist, limits
 from coopnode.sales.guests.rpc_schemas import (
     BlockBuyer,
@@ -86,7 +86,7 @@ def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuye
 def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuyer:
     catalog, known = CatalogReader(tx, context), blocklist.load_blocked(tx)
     companies = {row.customer_id: row.name for row in tx.table(CompanyTable).list_all()}
-    companies |= {row.customer_id: row.name for row in tx.table(TradeAccountTable).list_by_seller(context.member_id)}
+    companies |= customer_accounts.get_accounts(tx).list_names(context.member_id)
     known |= {key.hex(): BlockedBuyer(key.hex(), "company", name) for key, name in companies.items()}
     for member_id in context.require_membership().roster.members:
         known[member_id.hex()] = BlockedBuyer(member_id.hex(), "member", catalog.get_member_name(member_id))

@@ -12,10 +12,10 @@ from decimal import Decimal
 from coopnode.common.i18n import to_datetime
 from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
-from coopnode.modules.trade_accounts.tables import CreditEntryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderInvoice, OrderState
+from coopnode.sales.customer_accounts import PrepaidEntry
 from coopnode.sales.invoices import archive, collective
 from coopnode.sales.invoices.models import DocumentTax
 from coopnode.sales.payments.status import PREPAID_CREDIT
@@ -51,13 +51,13 @@ def iter_rows(mailbox: MessageBox, order: OrderState, party: str, *, is_seller: 
             yield _format_row(defaults | row)
 
 
-def format_credit_row(entry: CreditEntryRow, party: str) -> tuple[str, ...]:
+def format_credit_row(entry: PrepaidEntry) -> tuple[str, ...]:
     """Return the row for a top-up or repayment of prepaid credit."""
     return _format_row(
         {
             "date": _format_date(entry.at_ms),
             "type": "credit_top_up" if entry.amount_minor > 0 else "credit_repayment",
-            "party": party,
+            "party": entry.customer_name,
             "currency": entry.currency,
             "paid": format_amount(entry.amount_minor, entry.currency),
             "payment_id": entry.reference,

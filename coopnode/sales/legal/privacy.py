@@ -8,11 +8,11 @@ from urllib.parse import urlsplit
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message
-from coopnode.modules.trade_accounts.accounts import DECLINED_RETENTION_DAYS
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import RELAY_RETENTION_MS
 from coopnode.sales.cart.guest_retention import ACCOUNT_INACTIVE_DAYS, INACTIVE_DAYS, SESSION_MAX_AGE_MS
+from coopnode.sales.customer_accounts import DECLINED_RETENTION_DAYS
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.storage import Transaction
 

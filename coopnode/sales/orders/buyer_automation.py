@@ -14,7 +14,6 @@ from typing import Any
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.pickup_routes import route_tracking
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.errors import ProtocolError
@@ -167,7 +166,6 @@ def save_authorization(
 
 def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Take any automatic buyer-side action that the order's state requires."""
-    route_tracking.report_stops(mailbox, thread_id, order)
     authorization = mailbox.tx.orders.get_price_limit(thread_id)
     if authorization is None:
         return
@@ -178,16 +176,12 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
             place_order(mailbox, thread_id, order, 0)
         return
     method_index = find_authorized_method(order, authorization)
-    if method_index is None or not _is_request_recent(order, mailbox.context.env.now_ms()):
-        return
-    assert order.request is not None, "a quote always follows a request"
-    if "stops" in order.request:
-        _order_pickup_route(mailbox, thread_id, order, authorization, method_index)
-    else:
+    is_route = "stops" in (order.request or {})  # its module orders it once the stops have responded
+    if method_index is not None and not is_route and is_request_recent(order, mailbox.context.env.now_ms()):
         place_order(mailbox, thread_id, order, method_index)
 
 
-def _is_request_recent(order: OrderState, now_ms: int) -> bool:
+def is_request_recent(order: OrderState, now_ms: int) -> bool:
     """Return whether the quote request is recent enough to order automatically, without asking the buyer again."""
     request = next(event.message for event in reversed(order.history) if event.kind is OrderEventKind.REQUEST_QUOTE)
     return now_ms - request.sent_at_ms <= PRICE_LIMIT_TTL_MS
@@ -243,38 +237,6 @@ def _choose_payment_method(
 def is_waiting_for_stops(order: OrderState, authorization: PriceLimitRow) -> bool:
     """Return whether an order for a pickup route only awaits the responses of the sellers along the route."""
     return "stops" in (order.request or {}) and find_authorized_method(order, authorization) is not None
-
-
-def _order_pickup_route(
-    mailbox: MessageBox, thread_id: bytes, order: OrderState, authorization: PriceLimitRow, method_index: int
-) -> None:
-    """Order a pickup route once all sellers on it have responded to their own orders.
-
-    If some sellers dropped out, request a new quote without them. If all did, cancel the route.
-    """
-    assert order.request is not None, "a quote always follows a request"
-    sibling_orders = [
-        row for row in mailbox.tx.orders.list_by_cart(authorization.cart_id) if row.thread_id != thread_id
-    ]
-    if any(row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED) for row in sibling_orders):
-        return  # called again when the last one responds
-    ready = {row.member_id for row in sibling_orders if row.number and row.status != OrderStatus.CANCELED}
-    stops = [[member_id, grams] for member_id, grams in order.request["stops"] if member_id in ready]
-    if len(stops) == len(order.request["stops"]):
-        place_order(mailbox, thread_id, order, method_index)
-    elif stops:
-        _send_event(mailbox, thread_id, order, {**order.request, "stops": stops})
-    else:
-        _send_event(
-            mailbox,
-            thread_id,
-            order,
-            {"event": OrderEventKind.CANCEL.value, "reason": route_tracking.NOTHING_TO_COLLECT},
-        )
-
-
-def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
-    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.seller], seat=order.buyer[-1])
 
 
 def place_order(

@@ -13,13 +13,12 @@ from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
-from coopnode.modules.trade_accounts.tables import TradeAccountTable
-from coopnode.modules.trade_accounts.views import get_customer_name
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales import customer_accounts
 from coopnode.sales.invoices import accounting_export
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.sales.orders.rpc_schemas import (
@@ -62,7 +61,9 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
         output.write(UTF8_BOM)
         writer.writerow(accounting_export.COLUMNS if request.accounting else EXPORT_COLUMNS)
         if request.accounting and request.side == OrderSide.SELLER and not request.query:
-            writer.writerows(_iter_credit_rows(tx, context, catalog, request.created_since_ms or 0))
+            for entry in customer_accounts.get_accounts(tx).list_prepaid_entries(context, catalog):
+                if entry.at_ms >= (request.created_since_ms or 0):
+                    writer.writerow(accounting_export.format_credit_row(entry))
     for order_row in order_rows:
         order = load_order(mailbox, order_row.thread_id)
         if request.accounting:
@@ -75,16 +76,6 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
             purchase_order = escape_csv_formula(order.purchase_order_number)
             writer.writerows((*cells, numbers, purchase_order) for cells in _iter_csv_rows(order_row, order, catalog))
     return OrderCsvBatch(len(order_rows), output.getvalue())
-
-
-def _iter_credit_rows(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, since_ms: int
-) -> Iterator[tuple[str, ...]]:
-    for entry in tx.table(TradeAccountTable).list_credits():
-        if entry.at_ms >= since_ms:
-            account = tx.table(TradeAccountTable).get(context.member_id, entry.customer_id)
-            party = entry.customer_id.hex()[:8] if account is None else get_customer_name(catalog, account)
-            yield accounting_export.format_credit_row(entry, party)
 
 
 def _iter_csv_rows(order_row: OrderRow, order: OrderState, catalog: CatalogReader) -> Iterator[tuple[str, ...]]:

@@ -11,15 +11,12 @@ from typing import Any
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money, format_number
-from coopnode.modules.group_buys.labels import AUTOMATIC_MESSAGES
-from coopnode.modules.pickup_routes import route_tracking
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.amendments.views import translate_reason
-from coopnode.sales.guests import messages as guest_messages
+from coopnode.sales.orders import automatic_texts
 from coopnode.sales.orders.notifications import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
@@ -35,7 +32,6 @@ from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 _ = i18n._
 ngettext = i18n.ngettext
 _MAX_TITLES = 3
-_AUTOMATIC_MESSAGES = AUTOMATIC_MESSAGES | guest_messages.AUTOMATIC_MESSAGES | route_tracking.AUTOMATIC_MESSAGES
 _DELIVERY_ERRORS: dict[str, Message] = {
     DeliveryFailure.NO_ADDRESS: Message("their server does not accept incoming connections"),
     DeliveryFailure.TIMED_OUT: Message("their server is not responding"),
@@ -167,23 +163,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
 def get_event_text(event: OrderEvent) -> str:
     """Return an event's free text, translating automatic rejection messages."""
     texts = (event.message.body.get(name) for name in ("text", "reason"))
-    translations = {
-        "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one.": _(
-            "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one."
-        ),
-        "None of these items are currently available.": _("None of these items are currently available."),
-        "These items are reserved for another customer. Try again in 20 minutes.": _(
-            "These items are reserved for another customer. Try again in 20 minutes."
-        ),
-        "Shipping needs a complete address in the quoted country, and an email address or phone number.": _(
-            "Shipping needs a complete address in the quoted country, and an email address or phone number."
-        ),
-    }
-    return "\n".join(
-        translations.get(text) or (_(text) if text in _AUTOMATIC_MESSAGES else translate_reason(text))
-        for text in texts
-        if isinstance(text, str)
-    )
+    return "\n".join(automatic_texts.translate_text(text) for text in texts if isinstance(text, str))
 
 
 def describe_rejection(reason: RejectionReason | None) -> str:

@@ -12,12 +12,7 @@ from coopnode.common import features
 from coopnode.common.features import get_modules
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.companies import notifications as company_emails
-from coopnode.modules.group_buys import labels as group_buy_labels
-from coopnode.modules.group_buys import queries as group_buy_queries
-from coopnode.modules.group_buys import service as group_buy_service
-from coopnode.modules.pickup_routes import route_tracking
 from coopnode.modules.storefronts import commissions
-from coopnode.modules.trade_accounts import balances
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -28,13 +23,12 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
 from coopnode.sales import hooks
-from coopnode.sales.amendments.drafts import REPRICED_MESSAGE
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.guests import expiry, limits
-from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import (
+    automatic_texts,
     buyer_automation,
     integration_events,
     loading,
@@ -121,14 +115,10 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         reservations.reconcile_after_restore(mailbox, thread_id, before, after)
     for side, _ in sides:
         try:
-            advance = (
-                seller_automation.advance_seller_order
-                if side is OrderSide.SELLER
-                else buyer_automation.advance_buyer_order
-            )
-            advance(mailbox, thread_id, order)
-            if side is OrderSide.BUYER:
-                group_buy_service.handle_bulk_order(mailbox, order)
+            if side is OrderSide.SELLER:
+                seller_automation.advance_seller_order(mailbox, thread_id, order)
+            else:
+                buyer_automation.advance_buyer_order(mailbox, thread_id, order)
                 hooks.advance_order.run_until_result(tx, LocalOrder(mailbox, thread_id, order, side))
         except ProtocolError as error:  # the thread is full; do not block other orders
             log.warning("Skipping automatic handling of order %s: %s", thread_id.hex(), error.detail)
@@ -202,7 +192,6 @@ def _index_order(
     side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
     previous, authorization = tx.orders.get(thread_id, side_name), tx.orders.get_price_limit(thread_id)
     checkout_id = authorization.cart_id if authorization is not None else None if previous is None else previous.cart_id
-    group_buy_checkout_id = group_buy_queries.get_group_buy_checkout_id(order, side)
     titles = [line.quoted["title"] for line in order.lines]
     if not titles and order.request is not None:
         titles = (
@@ -221,8 +210,6 @@ def _index_order(
         company_emails.notify_approvers(mailbox, order, checkout_id, 0 if previous is None else previous.notified_count)
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(mailbox, thread_id, order, previous)
-        balances.index_order(mailbox, thread_id, order)
-        delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
     row = OrderRow(
         thread_id,
         side_name,
@@ -235,7 +222,7 @@ def _index_order(
         get_next_action(order, side),
         now_ms if previous is None else previous.created_at_ms,
         tx.messages.get_last_activity_ms(thread_id),
-        group_buy_checkout_id or (checkout_id if side is OrderSide.BUYER else None),
+        checkout_id if side is OrderSide.BUYER else None if previous is None else previous.cart_id,
         customer.name if side is OrderSide.SELLER else "",
         order.buyer[-1] != 0,
         notified_count,
@@ -246,15 +233,11 @@ def _index_order(
     )
     tx.orders.save(row)
     hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
+    if side is OrderSide.SELLER:  # after the hooks, since credit secures a booking
+        delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
     if side is OrderSide.BUYER and checkout_id is not None:
         for hook in PURCHASE_HOOKS:
             hook(mailbox, thread_id, order, checkout_id)
-    if side is OrderSide.BUYER and previous is not None and checkout_id is not None:
-        is_stop = "collector" in (order.placement or {})
-        for row in tx.orders.list_by_cart(checkout_id) if is_stop or previous.status != order.status else ():
-            # A consolidated delivery waits for the orders at its stops, and then follows them.
-            if row.thread_id != thread_id and route_tracking.is_route(mailbox, row.thread_id):
-                mailbox.dispatch(events.ORDER_MESSAGE_KIND, row.thread_id)
 
 
 def run_order_tasks(mailbox: MessageBox) -> None:
@@ -268,7 +251,6 @@ def run_order_tasks(mailbox: MessageBox) -> None:
         return
     with mailbox.isolate(events.ORDER_MESSAGE_KIND, part="sales totals"):
         treasury_reporting.publish_accounts(mailbox)
-    group_buy_service.advance_group_buys(mailbox)
     cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
     for deferred in mailbox.tx.orders.list_deferred():
         if deferred.since_ms < cutoff_ms and mailbox.load_thread(deferred.thread_id).has_gaps:
@@ -289,10 +271,7 @@ def should_resend(message: DirectMessage) -> bool:
     return (
         (body.get("event") != events.OrderEventKind.QUOTE or "rfq_lines" in body)
         and body.get("event") != events.OrderEventKind.UPDATE_PICKUPS
-        and body.get("reason", body.get("text")) not in route_tracking.AUTOMATIC_MESSAGES
-        and body.get("reason") != REPRICED_MESSAGE
-        and body.get("reason") not in seller_automation.AUTOMATIC_MESSAGES | group_buy_labels.AUTOMATIC_MESSAGES
-        and body.get("reason", body.get("text")) not in guest_messages.AUTOMATIC_MESSAGES
+        and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
     )
 
 

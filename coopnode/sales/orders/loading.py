@@ -17,9 +17,11 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import customers, events
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.models import OrderEvent, OrderState
+from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
+from coopnode.protocol.orders.models import EventBody, OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
+from coopnode.sales.payments.status import iter_events
 
 _CUSTOMER_EVENTS = (events.OrderEventKind.REQUEST_QUOTE, events.OrderEventKind.PLACE_ORDER)
 
@@ -99,3 +101,22 @@ def load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
     """Return an event's private part, unvalidated; {} if it has none or it was erased."""
     stored = None if event.message.private_hash is None else mailbox.tx.messages.get(event.message.message_id)
     return {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
+
+
+def get_pickups(order: OrderState) -> list[EventBody]:
+    """Return the stops of a consolidated delivery as the buyer last reported them; [] for any other order.
+
+    A stop that was once reported as canceled stays so, because the carrier has taken it off the price.
+    """
+    reports = list_pickup_reports(order)
+    canceled = {row["member"] for report in reports for row in report if row["status"] == PickupStatus.CANCELED}
+    return [
+        {**row, "status": PickupStatus.CANCELED.value} if row["member"] in canceled else row
+        for row in (reports[-1] if reports else ())
+    ]
+
+
+def list_pickup_reports(order: OrderState) -> list[list[EventBody]]:
+    """Return every report on the stops of a consolidated delivery, oldest first."""
+    updates = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if "stops" in (order.request or {}) else ()
+    return [list(event.message.body["pickups"]) for event in updates]

@@ -35,8 +35,6 @@ from coopnode.storage.tables.offers import OfferRow
 
 MAX_VALID_DAYS = 365
 MAX_QUANTITY = 10**9
-UNAVAILABLE_MESSAGE = "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one."
-"""An automatic rejection message, translated by exact match."""
 
 
 def create_offer(

@@ -15,7 +15,6 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.group_buys import participation
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -25,6 +24,7 @@ from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales import hooks
 from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.invoices import archive, issuing
 from coopnode.sales.invoices.rpc_schemas import BillingDetails
@@ -302,8 +302,7 @@ def send_order_event(
         raise InvalidInputError(
             "This order's history is still being recovered after a restore from backup. Try again later."
         )
-    if side is OrderSide.BUYER and kind is OrderEventKind.CANCEL:
-        participation.check_can_withdraw(mailbox, order)
+    hooks.check_order_event.run_with_disabled(mailbox.tx, hooks.LocalOrder(mailbox, thread_id, order, side), kind)
     if kind is OrderEventKind.REPORT_PAYMENT and order.is_centrally_billed:
         raise InvalidInputError(
             "This order is settled through the co-op's monthly statement. Do not pay it separately."

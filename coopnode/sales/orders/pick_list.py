@@ -1,25 +1,17 @@
-"""The pick list: what a seller has to take from the shelves for all accepted orders, or collect on routes."""
+"""The pick list: what a seller has to take from the shelves for all accepted orders."""
 
 from __future__ import annotations
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
-from coopnode.modules.pickup_routes.route_tracking import is_route
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders.loading import reduce_thread
-from coopnode.sales.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
-from coopnode.sales.orders.rpc_schemas import (
-    GetPickList,
-    ListRouteDeliveries,
-    PickList,
-    PickListItem,
-    PickListOrder,
-    RouteDeliveryList,
-)
+from coopnode.sales.orders.operations import MAX_ORDER_ROWS
+from coopnode.sales.orders.rpc_schemas import GetPickList, PickList, PickListItem, PickListOrder
 from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
@@ -53,14 +45,4 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: GetPickList) -
     )
 
 
-def list_route_deliveries(tx: Transaction, context: NodeContext, _: ListRouteDeliveries) -> RouteDeliveryList:
-    """Return the open sales that are consolidated deliveries."""
-    mailbox = MessageBox(tx, context)
-    order_filter = OrderFilter(OrderSide.SELLER, statuses=tuple(map(str, STATUS_FILTERS["open"])))
-    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
-    return RouteDeliveryList(
-        [load_order_view(mailbox, row.thread_id, OrderSide.SELLER) for row in rows if is_route(mailbox, row.thread_id)]
-    )
-
-
-OPERATIONS = (query(GetPickList, get_pick_list), query(ListRouteDeliveries, list_route_deliveries))
+OPERATIONS = (query(GetPickList, get_pick_list),)

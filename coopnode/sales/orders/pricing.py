@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from coopnode.modules.trade_accounts import accounts
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.customer_accounts import find_order_terms
 from coopnode.sales.orders import loading, offers, tax_exemptions
 from coopnode.sales.orders.quotes import AvailabilityLookup, QuoteDraft, apply_destination_rates, compute_quote
 
@@ -21,7 +21,7 @@ def price_request(
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(mailbox, terms, order))
     if (offer := offers.find_offer(mailbox.tx, order)) is not None:
         draft = offers.apply_offer(terms, order, offer, draft, get_available)
-    if reason := tax_exemptions.get_exemption_reason(accounts.find_order_account(mailbox, order), order.request):
+    if reason := tax_exemptions.get_exemption_reason(find_order_terms(mailbox, order), order.request):
         return tax_exemptions.exempt_customer(draft, reason)
     draft = tax_exemptions.apply_tax_exemption(
         mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft
@@ -33,5 +33,5 @@ def _get_discount_buyer(mailbox: MessageBox, terms: SellerTerms, order: OrderSta
     """Return the buyer whose discounts and contract prices apply: a member, or a company at its current home node."""
     if not order.buyer[-1]:
         return terms.get_discount_buyer(get_party_member_id(order.buyer))
-    account = accounts.find_order_account(mailbox, order)
-    return None if account is None else terms.get_discount_buyer(account.customer_id)
+    customer_id = loading.get_customer_id(mailbox, order) if find_order_terms(mailbox, order) else None
+    return None if customer_id is None else terms.get_discount_buyer(customer_id)

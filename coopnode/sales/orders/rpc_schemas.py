@@ -463,18 +463,6 @@ class GetPickList(RpcRequest[PickList], tag="order.pick_list"):
     """Only orders for this delivery or pickup day, as YYYY-MM-DD."""
 
 
-class RouteDeliveryList(Struct):
-    """Consolidated deliveries, oldest first."""
-
-    orders: list[OrderView]
-
-
-class ListRouteDeliveries(RpcRequest[RouteDeliveryList], tag="order.route_deliveries"):
-    """List the open consolidated deliveries that this member carries, with their stops."""
-
-    permission = Permission.ORDERS_READ
-
-
 class OrderCsvBatch(Struct):
     """One batch of a CSV export of orders. Only the first batch has the header row."""
 

@@ -11,62 +11,47 @@ from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.modules.group_buys import queries as group_buy_queries
-from coopnode.modules.group_buys import service as group_buy_service
-from coopnode.modules.pickup_routes import route_tracking
-from coopnode.modules.pickup_routes import service as pickup_routes
 from coopnode.modules.storefronts import commissions
-from coopnode.modules.stripe import account as stripe_account
-from coopnode.modules.trade_accounts import accounts, balances
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.group_buys import GROUP_BUY
+from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
-from coopnode.sales import hooks
+from coopnode.sales import customer_accounts, hooks
 from coopnode.sales.amendments import repricing
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import blocklist, expiry, limits
-from coopnode.sales.guests import messages as guest_messages
 from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.invoices import issuing
 from coopnode.sales.legal import texts as legal_texts
-from coopnode.sales.orders import customers, loading, notifications, offers, pricing, reservations
+from coopnode.sales.orders import automatic_texts, customers, loading, notifications, offers, pricing, reservations
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
     SOLD_OUT,
+    QuoteDraft,
 )
-from coopnode.sales.payments import details_email
+from coopnode.sales.payments import details_email, providers
 from coopnode.sales.payments import methods as payment_methods
+from coopnode.sales.payments.status import is_on_account
 from coopnode.sales.shipping import delivery_days
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
 MAX_QUOTES_PER_ORDER = 50
 """Keeps a buyer from using up the seller's messages for an order, which are needed to ship, cancel or expire it."""
-UNAVAILABLE_MESSAGE = "None of these items are currently available."
-RESERVED_MESSAGE = "These items are reserved for another customer. Try again in 20 minutes."
-UNDELIVERABLE_MESSAGE = "Shipping needs a complete address in the quoted country, and an email address or phone number."
-AUTOMATIC_MESSAGES = frozenset(
-    {UNAVAILABLE_MESSAGE, RESERVED_MESSAGE, UNDELIVERABLE_MESSAGE, offers.UNAVAILABLE_MESSAGE}
-)
-"""Automatic rejection messages. `get_event_text` translates them by exact match."""
 
 
 def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Take any automatic seller-side action that the order's state requires."""
     context, sale = mailbox.context, LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
     advance_counters(mailbox.tx, order)
-    stripe_account.watch_order(mailbox, thread_id, order)
+    if provider := providers.find_order_provider(order):
+        provider.watch_order(mailbox, thread_id, order)
     if _end_order(mailbox, thread_id, order) or hooks.take_over_sale.run_until_result(mailbox.tx, sale):
-        return
-    if GROUP_BUY in group_buy_queries.get_initial_request(order) and group_buy_service.handle_share(
-        mailbox, thread_id, order
-    ):
         return
     if order.status is OrderStatus.REQUESTED:
         if "rfq" not in (order.request or {}):  # a person answers those
@@ -75,39 +60,30 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, thread_id, order)
     if order.status is OrderStatus.ORDERED and not is_waiting:
         if not customers.is_deliverable(mailbox, order):
-            _send_event(
-                mailbox,
-                thread_id,
-                order,
-                {"event": events.OrderEventKind.REJECT.value, "reason": UNDELIVERABLE_MESSAGE},
-            )
+            reject_order(mailbox, thread_id, order, automatic_texts.UNDELIVERABLE)
             return
         if not _can_honor_quote(mailbox, thread_id, order) or not delivery_days.has_place(mailbox, thread_id, order):
             send_quote(mailbox, thread_id, order)
             return
-        has_credit = balances.grant_credit(mailbox, thread_id, order)
+        has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
+            mailbox, thread_id, order
+        )
         if can_hold := reservations.can_hold(mailbox, thread_id, order):
             reservations.clear_cooldown(mailbox, order)
             delivery_days.take_place(mailbox.tx, thread_id, order)
         if not has_credit:
-            _explain_review(mailbox, thread_id, order, guest_messages.CREDIT_HOLD)
+            _explain_review(mailbox, thread_id, order, automatic_texts.CREDIT_HOLD)
         elif not can_hold:
-            _explain_review(mailbox, thread_id, order, guest_messages.NOT_RESERVED)
+            _explain_review(mailbox, thread_id, order, automatic_texts.NOT_RESERVED)
         elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
-            _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
+            send_to_buyer(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
             return
-    if body := repricing.reprice_after_cancellation(mailbox, order) or route_tracking.build_carrier_event(
-        mailbox, order
-    ):
-        _send_event(mailbox, thread_id, order, body)
+    if body := repricing.reprice_after_cancellation(mailbox, order):
+        send_to_buyer(mailbox, thread_id, order, body)
         return
     reservations.sync_order_stock(mailbox, thread_id, order)
     delivery_days.publish_full_days(mailbox, order)
-    if (payment := balances.build_prepaid_event(mailbox.tx, thread_id, order)) is not None:
-        _send_event(mailbox, thread_id, order, payment)
-        return
-    balances.report_order(mailbox, thread_id)
     if hooks.advance_order.run_until_result(mailbox.tx, sale):
         return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
@@ -124,14 +100,14 @@ def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
     if is_refused or (
         quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
     ):
-        reason = guest_messages.REFUSED if is_refused else guest_messages.TOO_MANY_QUOTES
-        _send_event(mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": reason})
+        reason = automatic_texts.REFUSED if is_refused else automatic_texts.TOO_MANY_QUOTES
+        reject_order(mailbox, thread_id, order, reason)
         return True
     deadline = expiry.get_expiry(mailbox.tx, order)
     if deadline is None or deadline.at_ms > mailbox.context.env.now_ms():
         return False
     for body in expiry.build_expiry_events(order, deadline.message):
-        _send_event(mailbox, thread_id, order, body)
+        send_to_buyer(mailbox, thread_id, order, body)
     notifications.queue_expiry_notification(mailbox, thread_id)
     return True
 
@@ -140,17 +116,17 @@ def _needs_vat_id_check(mailbox: MessageBox, order: OrderState) -> bool:
     """Return whether an order is tax-free under a VAT ID that the seller has not verified."""
     if "tax_exemption" not in (order.quote or {}):
         return False
-    account = accounts.find_approved_account(mailbox, order)
-    if account is None or not account.vat_id_verified:
+    account = customer_accounts.find_order_terms(mailbox, order)
+    if account is None or not account.is_approved:
         return True
-    return accounts.load_details(account).get("vat_id") != loading.get_buyer_vat_id(mailbox, order)
+    return account.verified_vat_id != loading.get_buyer_vat_id(mailbox, order)
 
 
 def _explain_review(mailbox: MessageBox, thread_id: bytes, order: OrderState, text: str) -> None:
     """Tell the buyer, once, why their order is not accepted yet."""
     body: dict[str, object] = {"event": events.OrderEventKind.COMMENT.value, "text": text}
     if not any(event.side is OrderSide.SELLER and event.message.body == body for event in order.history):
-        _send_event(mailbox, thread_id, order, body)
+        send_to_buyer(mailbox, thread_id, order, body)
 
 
 def send_quote(
@@ -161,15 +137,15 @@ def send_quote(
     if offers.is_negotiated(order):
         offer = offers.find_offer(tx, order)
         if offer is None or not offers.is_open(tx, thread_id, order, context.env.now_ms()):
-            rejection = {"event": events.OrderEventKind.REJECT.value, "reason": offers.UNAVAILABLE_MESSAGE}
-            _send_event(mailbox, thread_id, order, dict(rejection))
+            reject_order(mailbox, thread_id, order, automatic_texts.OFFER_UNAVAILABLE)
             return
         order = replace(order, request={**(order.request or {}), "items": offer.encoded_items})
         extra_fields = {**offers.build_quote_fields(offer), **(extra_fields or {})}
     assert order.request is not None, "an order always starts with a request"
     terms, now_ms = SellerTerms(tx, context, context.member_id), context.env.now_ms()
-    if "stops" in order.request:
-        draft = pickup_routes.quote_pickup_route(tx, context, order.request)
+    if "stops" in order.request or is_group_buy_share(order):  # never at the price of a listing with the same SKU
+        sale = LocalOrder(mailbox, thread_id, order, OrderSide.SELLER)
+        draft = hooks.quote_sale.run_until_result(tx, sale) or QuoteDraft("", (), (), ())
     else:
         draft = pricing.price_request(
             mailbox, terms, order, lambda sku: reservations.get_available_quantity(tx, context, terms, sku, thread_id)
@@ -178,14 +154,8 @@ def send_quote(
         is_reserved = reservations.has_quote_reservations(
             mailbox, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
         )
-        _send_event(
-            mailbox,
-            thread_id,
-            order,
-            {
-                "event": events.OrderEventKind.REJECT.value,
-                "reason": RESERVED_MESSAGE if is_reserved else UNAVAILABLE_MESSAGE,
-            },
+        reject_order(
+            mailbox, thread_id, order, automatic_texts.RESERVED if is_reserved else automatic_texts.UNAVAILABLE
         )
         return
     roster = context.require_membership().roster
@@ -207,7 +177,7 @@ def send_quote(
     except ProtocolError as error:  # an invalid quote would be resent forever
         body = {"event": events.OrderEventKind.REJECT.value, "reason": f"Cannot create a quote: {error.detail}."}
         texts = []
-    _send_event(mailbox, thread_id, order, body, legal_texts.build_private_part(texts, order.request))
+    send_to_buyer(mailbox, thread_id, order, body, legal_texts.build_private_part(texts, order.request))
 
 
 def check_can_accept(
@@ -275,13 +245,19 @@ def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
     )
 
 
-def _send_event(
+def reject_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: str) -> None:
+    """Reject an order with one of the automatic texts."""
+    send_to_buyer(mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": reason})
+
+
+def send_to_buyer(
     mailbox: MessageBox,
     thread_id: bytes,
     order: OrderState,
-    body: dict[str, object],
+    body: Mapping[str, object],
     private: Mapping[str, object] | None = None,
 ) -> None:
+    """Send an event as the seller, without validating it. Raises ProtocolError if the thread is full."""
     mailbox.send(
         events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1], private=private
     )

@@ -11,13 +11,12 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.totals import TaxCategory, compute_total, get_tax_rate, is_tax_included, list_quoted_lines
-from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.customer_accounts import CustomerTerms
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields
@@ -65,9 +64,9 @@ def apply_tax_exemption(
     return quote
 
 
-def get_exemption_reason(account: TradeAccountRow | None, request: Mapping[str, Any]) -> str:
+def get_exemption_reason(account: CustomerTerms | None, request: Mapping[str, Any]) -> str:
     """Return why a trade account makes a request tax-free, or "". It does not cover goods bought for others."""
-    if account is None or account.status != AccountStatus.APPROVED or SHARED_ORDER_FIELDS & request.keys():
+    if account is None or not account.is_approved or SHARED_ORDER_FIELDS & request.keys():
         return ""
     return account.exemption_reason
 

@@ -11,9 +11,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.common.money import format_minor
-from coopnode.modules.pickup_routes import route_tracking
-from coopnode.modules.pickup_routes import service as pickup_routes
-from coopnode.modules.stripe import account as stripe_account
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -34,6 +31,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
 from coopnode.sales.amendments import repricing
 from coopnode.sales.amendments import views as amendment_views
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import expiry
 from coopnode.sales.invoices import builder
 from coopnode.sales.legal import texts as legal_texts
@@ -55,11 +53,11 @@ from coopnode.sales.orders.rpc_schemas import (
     TaxRateTotal,
 )
 from coopnode.sales.orders.tax_exemptions import has_tax_added
+from coopnode.sales.payments import providers
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.payments.status import mark_overdue
 from coopnode.sales.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
 from coopnode.sales.shipping import delivery_days
-from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import OutboxEntry
 from coopnode.storage.tables.orders import OrderRow
 
@@ -97,6 +95,7 @@ def build_order_view(
     quote, collector_id = _build_quote(order, mailbox.context.env.now_ms()), placement.get("collector")
     method, pending = order.shipping_method, order.pending_amendment
     delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
+    provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
     return OrderView(
         id=thread_id.hex(),
         side=side.value,
@@ -125,7 +124,7 @@ def build_order_view(
         delivery_hours=delivery_hours,
         collector=None if collector_id is None else collector_id.hex(),
         collector_name=None if collector_id is None else catalog.get_member_name(collector_id),
-        pickups=build_pickups(mailbox.tx, order, catalog),
+        pickups=_build_pickups(mailbox, order, catalog),
         commission=_build_commission(order, catalog),
         quote=quote,
         tax_exemption=order.exemption_category,
@@ -139,7 +138,7 @@ def build_order_view(
         refunded=build_optional_price(order.refunded_minor, currency),
         balance_due=build_optional_price(order.balance_due_minor, currency),
         payment=payment_views.build_payment_view(order, mailbox.context.env.now_ms()),
-        stripe=stripe_account.build_stripe_status(mailbox.tx, thread_id, order) if side is OrderSide.SELLER else None,
+        stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),
         expires_at_ms=_get_expiry_ms(mailbox, order) if side is OrderSide.SELLER else None,
@@ -160,7 +159,7 @@ def build_order_view(
     )
 
 
-def build_pickups(tx: Transaction, order: OrderState, catalog: CatalogReader) -> list[RoutePickup]:
+def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[RoutePickup]:
     """Return the stops of a consolidated delivery in visiting order; [] for any other order."""
     weights_g = dict((order.request or {}).get("stops", ()))
     return [
@@ -168,13 +167,15 @@ def build_pickups(tx: Transaction, order: OrderState, catalog: CatalogReader) ->
             row["member"].hex(),
             catalog.get_member_name(row["member"]),
             row["number"],
-            ", ".join(pickup_routes.load_profile(tx, row["member"]).get("address", "").splitlines()),
+            ", ".join(
+                SellerTerms(mailbox.tx, mailbox.context, row["member"]).get_profile().get("address", "").splitlines()
+            ),
             PickupStatus.CANCELED.value if order.status is transitions.CANCELED else row["status"],
             [(title, decode_decimal(quantity)) for title, quantity in row.get("goods", ())],
             weights_g.get(row["member"], 0),
             row.get("date", ""),
         )
-        for row in route_tracking.get_pickups(order)
+        for row in loading.get_pickups(order)
     ]
 
 

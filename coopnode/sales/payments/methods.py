@@ -6,7 +6,6 @@ links stay on the seller's node and reach a buyer in the signed quote.
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -19,8 +18,6 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.modules.trade_accounts import accounts
-from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
@@ -28,11 +25,12 @@ from coopnode.protocol.limits import MAX_PAYMENT_METHODS
 from coopnode.protocol.orders import events, payments
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import EventBody, OrderState
-from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.customer_accounts import CustomerTerms, find_order_terms
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.payments import references
+from coopnode.sales.payments.providers import list_payment_kinds
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.sales.payments.status import ON_ACCOUNT, PREPAID_KINDS, is_through_other_site
 from coopnode.storage import Transaction
@@ -77,11 +75,11 @@ def validate_payment_method(
     tx: Transaction, context: NodeContext, method: PaymentMethodSettings
 ) -> PaymentMethodSettings:
     """Return a method in normalized form. Raises InvalidInputError."""
-    if method.kind not in set(PaymentKind):
+    if method.kind not in list_payment_kinds():
         raise InvalidInputError(
             "Unknown payment method '{name}'. Choose one of: {choices}.",
             name=truncate_input(method.kind),
-            choices=", ".join(PaymentKind),
+            choices=", ".join(list_payment_kinds()),
         )
     method = replace(
         method,
@@ -146,7 +144,7 @@ def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
     if quote.get("on_statement") and not order.buyer[-1]:
         return {}
-    tx, context, account = mailbox.tx, mailbox.context, accounts.find_order_account(mailbox, order)
+    tx, context, account = mailbox.tx, mailbox.context, find_order_terms(mailbox, order)
     methods = filter_methods(
         load_payment_methods(tx) or DEFAULT_METHODS,
         quote["currency"],
@@ -156,7 +154,7 @@ def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     offers = [build_offer(tx, context, method) for method in apply_trade_terms(methods, account, quote["currency"])]
     if account is not None and offers and offers[0]["name"] == ON_ACCOUNT:
         offers[0] |= {"on_account": True, "due_days": account.payment_days}
-        offers[0] |= {"monthly_invoice": True} if account.monthly_invoice else {}
+        offers[0] |= {"monthly_invoice": True} if account.is_invoiced_monthly else {}
     promise = {"emails_payment_details": True} if context.config.smtp_server and is_through_other_site(order) else {}
     return promise | omit_empty(
         {"payment_methods": offers, "payment_reference": references.derive_payment_reference(thread_id)}
@@ -185,19 +183,19 @@ def filter_methods(
 
 
 def apply_trade_terms(
-    methods: Sequence[PaymentMethodSettings], account: TradeAccountRow | None, currency: str
+    methods: Sequence[PaymentMethodSettings], account: CustomerTerms | None, currency: str
 ) -> Sequence[PaymentMethodSettings]:
     """Return the methods for a customer with a trade account. Paying on account comes first.
 
     It replaces the seller's ordinary invoice, which would get around the credit limit or a suspension.
     """
-    if account is None or account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
+    if account is None:
         return methods
     others = [method for method in methods if method.kind != PaymentKind.INVOICE]
-    if account.status == AccountStatus.SUSPENDED:
+    if not account.is_approved:
         if any(method.kind in PREPAID_KINDS for method in others):
             return others
-    elif not (account.credit_limit_minor or json.loads(account.statement).get("prepaid_minor")):
+    elif not account.has_credit:
         return methods
     if account.currency != currency:
         return others or methods

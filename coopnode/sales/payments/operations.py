@@ -9,12 +9,11 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.money import format_money
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.stripe import account as stripe_account
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.orders.events import PaymentKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.operations import check_version, find_order
 from coopnode.sales.payments import methods, recording
+from coopnode.sales.payments.providers import PROVIDERS, find_order_provider
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
     ListPaymentMethods,
@@ -31,11 +30,12 @@ MAX_LISTED_PROBLEMS = 20
 def add_payment_method(tx: Transaction, context: NodeContext, request: AddPaymentMethod) -> PublishResult:
     """Add a payment method, or replace the one with the same name in its place."""
     method, mailbox = methods.validate_payment_method(tx, context, request.method), MessageBox(tx, context)
-    if method.kind == PaymentKind.STRIPE:
-        stripe_account.save_credentials(mailbox, request.api_key, request.webhook_secret)
+    if provider := PROVIDERS.find(method.kind):
+        provider.save_credentials(mailbox, request.api_key, request.webhook_secret)
     by_name = {existing.name.casefold(): existing for existing in (*methods.load_payment_methods(tx), method)}
     methods.save_payment_methods(tx, context, list(by_name.values()))
-    stripe_account.delete_unused_credentials(tx)
+    for provider in PROVIDERS.load_all():
+        provider.delete_unused_credentials(tx)
     return PublishResult(get_publication_status(tx, context))
 
 
@@ -46,23 +46,27 @@ def remove_payment_method(tx: Transaction, context: NodeContext, request: Remove
     if remaining == existing:
         raise NotFoundError("You have not set up a payment method named '{name}'.", name=truncate_input(request.name))
     methods.save_payment_methods(tx, context, remaining)
-    stripe_account.delete_unused_credentials(tx)
+    for provider in PROVIDERS.load_all():
+        provider.delete_unused_credentials(tx)
     return PublishResult(get_publication_status(tx, context))
 
 
 def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMethods) -> PaymentMethodList:
     """Return this member's payment methods, and the orders that have a problem with Stripe."""
     configured, public_url = methods.load_payment_methods(tx), context.config.public_url.rstrip("/")
+    providers = PROVIDERS.load_all()
+    webhook_path = next((provider.get_webhook_path(tx) for provider in providers), "")
     problems = [
         StripeProblem(row.number or row.thread_id.hex(), message)
-        for thread_id, message in stripe_account.list_problems(tx)[:MAX_LISTED_PROBLEMS]
+        for provider in providers
+        for thread_id, message in provider.list_problems(tx)[:MAX_LISTED_PROBLEMS]
         if (row := tx.orders.get(thread_id, OrderSide.SELLER))
     ]
     return PaymentMethodList(
         get_publication_status(tx, context),
         configured or list(methods.DEFAULT_METHODS),
         not configured,
-        public_url + stripe_account.WEBHOOK_PATH if public_url and stripe_account.has_credentials(tx) else "",
+        public_url + webhook_path if public_url and webhook_path else "",
         problems,
     )
 
@@ -70,12 +74,14 @@ def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMe
 def refund_card_payment(tx: Transaction, context: NodeContext, request: RefundCardPayment) -> PriceSchema:
     """Queue a refund through Stripe and return its amount."""
     mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
-    order, task = recording.load_sale(mailbox, thread_id), stripe_account.get_task(tx, thread_id)
+    order = recording.load_sale(mailbox, thread_id)
     check_version(order, request.expected_version)
-    if task.refund_key:
+    provider = find_order_provider(order)
+    status = None if provider is None else provider.build_status(tx, thread_id, order)
+    if status is not None and status.pending_refund:
         raise InvalidInputError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
-    refundable_minor = stripe_account.get_refundable_minor(order)
-    if not refundable_minor:
+    refundable_minor = 0 if status is None else status.refundable.minor
+    if provider is None or not refundable_minor:
         raise InvalidInputError("This order has no card payment left to refund.")
     amount_minor = request.amount_minor
     if amount_minor is None:
@@ -86,9 +92,7 @@ def refund_card_payment(tx: Transaction, context: NodeContext, request: RefundCa
         raise InvalidInputError(
             "Enter an amount above zero and up to {limit}.", limit=format_money(refundable_minor, order.currency)
         )
-    stripe_account.request_check(mailbox, thread_id)
-    refund_key = context.env.random_bytes(16).hex()
-    stripe_account.update_task(mailbox, thread_id, refund_key=refund_key, refund_minor=amount_minor, refund_error="")
+    provider.request_refund(mailbox, thread_id, amount_minor)
     return PriceSchema.from_minor(amount_minor, order.currency)
 
 

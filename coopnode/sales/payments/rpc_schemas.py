@@ -94,3 +94,19 @@ class RefundCardPayment(RpcRequest[PriceSchema], tag="payment.refund"):
     """By default, what the buyer has overpaid."""
     expected_version: int | None = None
     """As in `SubmitOrderAction`."""
+
+
+class TransferView(Struct):
+    """One transfer in a pain.001 file."""
+
+    order: str
+    name: str
+    iban: str
+    amount: PriceSchema
+
+
+class TransferFile(Struct):
+    """A pain.001 file and what it pays."""
+
+    xml: str
+    transfers: list[TransferView]

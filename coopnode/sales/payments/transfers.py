@@ -8,12 +8,12 @@ from collections.abc import Iterable
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.rpc import parse_date_ms
-from coopnode.modules.bank.rpc_schemas import TransferFile, TransferView
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices.bank_details import parse_bic, parse_iban
 from coopnode.sales.orders.operations import load_order
 from coopnode.sales.payments import pain
 from coopnode.sales.payments.pain import PaymentInstruction, PaymentParty
+from coopnode.sales.payments.rpc_schemas import TransferFile, TransferView
 from coopnode.sales.payments.views import build_payment_view
 
 

@@ -1,1 +1,1 @@
-"""Shipping methods, pickup routes and consolidated deliveries."""
+"""Shipping methods and delivery days."""

@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations on shipping methods and pickup routes."""
+"""Requests and results of the RPC operations on shipping methods and delivery days."""
 
 from __future__ import annotations
 
@@ -63,62 +63,6 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
 
 class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):
     """Remove a shipping method."""
-
-    permission = Permission.SETTINGS_WRITE
-    name: str
-
-
-class PickupRouteTermsView(Struct):
-    """The fees and limits of one of this member's pickup routes."""
-
-    name: str
-    fee_minor: int
-    currency: str
-    per_stop_minor: int
-    per_km_minor: int
-    within_m: int | None
-    max_weight_g: int | None
-    tax_bp: int | None
-    countries: tuple[str, ...]
-    days: tuple[int, int] | None
-
-
-class PickupRouteList(PublishResult):
-    """The member's pickup routes."""
-
-    pickup_routes: list[PickupRouteTermsView]
-
-
-class ListPickupRoutes(RpcRequest[PickupRouteList], tag="pickup_route.list"):
-    """List this member's pickup routes."""
-
-    permission = Permission.SETTINGS_READ
-
-
-class SetPickupRoute(RpcRequest[PublishResult], tag="pickup_route.set"):
-    """Create or replace a pickup route."""
-
-    permission = Permission.SETTINGS_WRITE
-    name: str
-    fee_minor: int
-    """Base fee per route."""
-    currency: str
-    per_stop_minor: int = 0
-    per_km_minor: int = 0
-    within_m: int | None = None
-    """Maximum distance of the sellers and the buyer from this member."""
-    max_weight_g: int | None = None
-    """Maximum load."""
-    tax_bp: int | None = None
-    """Tax rate included in the fees."""
-    countries: tuple[str, ...] = ()
-    """ISO 3166-1 codes; empty for any country."""
-    days: tuple[int, int] | None = None
-    """Minimum and maximum delivery time."""
-
-
-class RemovePickupRoute(RpcRequest[PublishResult], tag="pickup_route.remove"):
-    """Remove a pickup route."""
 
     permission = Permission.SETTINGS_WRITE
     name: str

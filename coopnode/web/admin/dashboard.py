@@ -20,7 +20,6 @@ from coopnode.modules.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
 from coopnode.modules.rfqs import responses as rfq_responses
 from coopnode.modules.storefronts.licenses import list_licenses
 from coopnode.modules.storefronts.rpc_schemas import ListLicenses
-from coopnode.modules.trade_accounts import views as customer_views
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
@@ -81,7 +80,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     response.room is None and response.is_rfq_open
                     for response in rfq_responses.list_rfq_responses(tx, node.context, ListRfqResponses()).received
                 ),
-                "customer_tasks": customer_views.count_tasks(tx, node.context),
                 "license_request_count": len(list_licenses(tx, node.context, ListLicenses()).incoming_requests),
             }
 

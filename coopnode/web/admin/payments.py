@@ -10,6 +10,7 @@ from msgspec.structs import asdict
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.protocol.orders.events import PaymentKind
+from coopnode.sales.payments.providers import list_payment_kinds
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
     ListPaymentMethods,
@@ -43,7 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             }
         values = {
             "listed": listed,
-            "kinds": [kind.value for kind in PaymentKind],
+            "kinds": list_payment_kinds(),
             "form": {name: form.get(name, "") for name in PaymentMethodSettings.__struct_fields__},
             "error_message": error_message,
         }

@@ -13,7 +13,6 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
@@ -21,6 +20,7 @@ from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.legal.schemas import LegalTextsResponse
 from coopnode.sales.legal.texts import load_texts
+from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import (
     BuyerOrderSchema,
     CartEstimateRequest,

@@ -19,7 +19,6 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
-from coopnode.modules.pickup_routes import consolidation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -80,19 +79,18 @@ class CheckoutService:
             "postcode": cart.postcode,
         }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, customer_id=catalog.customer_id)
-        pickup_route = consolidation.find_best_consolidation(
-            tx, self._node.context, parts, destination, dict(self._node.indexer.locations)
-        )
-        if pickup_route is not None and cart.consolidate:
-            parts = consolidation.apply_consolidation(parts, pickup_route)
+        route = None
+        if location is not None and len(parts) > 1 and (consolidators := estimate.CONSOLIDATORS.load_all()):
+            locations = dict(self._node.indexer.locations)
+            route = consolidators[0](tx, self._node.context, catalog, parts, destination, locations)
+        if route is not None and cart.consolidate:
+            parts = route.estimates
         totals = Counter(estimate.sum_by_currency(parts))
-        if pickup_route is not None and cart.consolidate:
-            totals[pickup_route.route.terms.currency] += pickup_route.route.cost_minor
+        if route is not None and cart.consolidate:
+            totals[route.delivery.cost.currency] += route.delivery.cost.minor
         return CartEstimateResponse(
             seller_carts=tuple(estimate.build_seller_cart(part, catalog) for part in parts),
-            consolidated_delivery=None
-            if pickup_route is None
-            else consolidation.build_consolidation_view(pickup_route, catalog),
+            consolidated_delivery=None if route is None else route.delivery,
             totals=tuple(PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()),
         )
 

@@ -18,13 +18,13 @@ from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views as storefront_views
 from coopnode.modules.storefronts.frame import get_referral
-from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import large_carts
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import (
     SellerCartSchema,
 )

@@ -28,7 +28,6 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views as storefront_views
-from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.sales import addresses
@@ -40,6 +39,7 @@ from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
+from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors

@@ -23,7 +23,6 @@ from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.storefronts.frame import get_referral
-from coopnode.modules.stripe.account import RETURN_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import RejectionReason
@@ -33,6 +32,7 @@ from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import order_file
+from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import TransferFileRequest
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent

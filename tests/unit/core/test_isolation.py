@@ -19,13 +19,13 @@ from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import BallotCounter
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestPipeline
-from coopnode.modules.group_buys import service as group_buy_service
 from coopnode.p2p.messaging import outbox
 from coopnode.p2p.sync import deltas
 from coopnode.protocol.governance import actions
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.orders import handlers, treasury_reporting
 from coopnode.storage import StorageUnavailableError
+from coopnode.storage.tables.orders import OrderTable
 from tests.support.members import InMemoryCoop, sign_contact
 from tests.support.network import run_cluster, wait_until
 from tests.support.voting import advance_time, assert_chain_consistent, get_poll, open_poll, run_poll
@@ -162,7 +162,7 @@ def test_failing_part_of_periodic_work_delays_no_other(market: OrderEnvironment)
     market.buy()
     with (
         failing(treasury_reporting, "publish_accounts", lambda _: True),
-        patch.object(group_buy_service, "advance_group_buys") as later,
+        patch.object(OrderTable, "list_deferred", return_value=[]) as later,
     ):
         market.post.run_maintenance("anna")
     assert (later.call_count, get_failures(market.net["anna"].context)) == (1, {("thread", b"")})

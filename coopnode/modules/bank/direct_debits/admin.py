@@ -12,9 +12,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
-from coopnode.sales.payments.pain import MEDIA_TYPE
-from coopnode.treasury import reports
-from coopnode.treasury.rpc_schemas import (
+from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
     CollectStatements,
     CreditorSettings,
@@ -25,6 +23,8 @@ from coopnode.treasury.rpc_schemas import (
     RequestMandates,
     RevokeMandate,
 )
+from coopnode.sales.payments.pain import MEDIA_TYPE
+from coopnode.treasury import reports
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
 

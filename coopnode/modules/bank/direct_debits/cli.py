@@ -9,7 +9,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.treasury.rpc_schemas import (
+from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
     CollectStatements,
     CreditorSettings,

@@ -13,6 +13,15 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.offices import is_office_holder
+from coopnode.modules.bank.direct_debits.rpc_schemas import (
+    MIN_NOTICE_DAYS,
+    DebitNoticeView,
+    GetMandate,
+    GrantMandate,
+    MandateView,
+    OwnMandates,
+    RevokeMandate,
+)
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
@@ -24,15 +33,6 @@ from coopnode.sales.payments import pain
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
-from coopnode.treasury.rpc_schemas import (
-    MIN_NOTICE_DAYS,
-    DebitNoticeView,
-    GetMandate,
-    GrantMandate,
-    MandateView,
-    OwnMandates,
-    RevokeMandate,
-)
 
 CURRENCY = "EUR"
 """SEPA direct debits exist only in euros."""
@@ -100,7 +100,7 @@ def parse_sepa_account(name: str, iban: str, bic: str) -> pain.PaymentParty:
 
 def get_own_mandates(tx: Transaction, context: NodeContext, _: GetMandate) -> OwnMandates:
     """Return the current treasurers' requests, this member's mandate, and the debits announced to them."""
-    threads, catalog = _list_own_threads(MessageBox(tx, context)), CatalogReader(tx, context)
+    threads, catalog = list_own_threads(MessageBox(tx, context)), CatalogReader(tx, context)
     requests = _filter_current(tx, context, threads)
     debits = sorted(
         (debit for thread in threads for debit in thread.state.debits), key=lambda debit: -debit.body["due_ms"]
@@ -122,7 +122,7 @@ def get_own_mandates(tx: Transaction, context: NodeContext, _: GetMandate) -> Ow
 def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) -> OwnMandates:
     """Give a mandate in answer to a treasurer's request. Only one treasurer at a time can hold one."""
     mailbox, account = MessageBox(tx, context), parse_sepa_account(request.account_holder, request.iban, request.bic)
-    threads = _list_own_threads(mailbox)
+    threads = list_own_threads(mailbox)
     requests = [
         thread
         for thread in _filter_current(tx, context, threads)
@@ -157,7 +157,7 @@ def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) 
 def revoke_mandate(tx: Transaction, context: NodeContext, _: RevokeMandate) -> OwnMandates:
     """Revoke this member's mandate."""
     mailbox = MessageBox(tx, context)
-    if not _revoke(mailbox, _list_own_threads(mailbox)):
+    if not _revoke(mailbox, list_own_threads(mailbox)):
         raise NodeError("You have not given a direct debit mandate.")
     return get_own_mandates(tx, context, GetMandate())
 
@@ -175,7 +175,7 @@ def _revoke(mailbox: MessageBox, threads: list[MandateThread]) -> int:
     return len(granted)
 
 
-def _list_own_threads(mailbox: MessageBox) -> list[MandateThread]:
+def list_own_threads(mailbox: MessageBox) -> list[MandateThread]:
     """Return the threads that current and former treasurers have with this member. Anyone else's are ignored."""
     terms = reports.get_treasurer_terms(mailbox.tx, mailbox.context.require_membership())
     return [thread for treasurer in terms if (thread := load_mandate(mailbox, treasurer, mailbox.context.member_id))]

@@ -25,16 +25,7 @@ from coopnode.modules.bank.direct_debits.mandates import (
     load_mandate,
     parse_sepa_account,
 )
-from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
-from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
-from coopnode.protocol.treasury.sales import to_month
-from coopnode.sales.payments import pain
-from coopnode.storage import Transaction
-from coopnode.treasury import billing_statements, reports
-from coopnode.treasury.operations import parse_statement_period
-from coopnode.treasury.rpc_schemas import (
+from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
     CollectionLine,
     CollectionPlan,
@@ -47,6 +38,15 @@ from coopnode.treasury.rpc_schemas import (
     MandateRequestResult,
     RequestMandates,
 )
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
+from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
+from coopnode.protocol.treasury.sales import to_month
+from coopnode.sales.payments import pain
+from coopnode.storage import Transaction
+from coopnode.treasury import billing_statements, reports
+from coopnode.treasury.operations import parse_statement_period
 
 MAX_NOTICE_DAYS = 60
 _SETTINGS_KEY = "direct_debit_creditor"

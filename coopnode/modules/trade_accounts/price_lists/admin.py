@@ -10,6 +10,7 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
+from coopnode.inventory.importers import code_tables
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     PAGE_SIZE,
@@ -81,7 +82,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         context = values | {
             "form": {"currency": node.context.config.currency, **form},
             "errors": {} if error is None else {"": error.message},
-            "bad_rows": error.rows if isinstance(error, files.InvalidRowsError) else (),
+            "bad_rows": error.rows if isinstance(error, code_tables.InvalidRowsError) else (),
         }
         return await admin.render_page(request, template, lambda *_: context, status=error.status if error else 200)
 

@@ -10,7 +10,6 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     AddPriceListLine,
     CheckPriceList,
@@ -23,9 +22,6 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     RemovePriceList,
     SetPriceListCustomers,
 )
-
-with lazy_imports():
-    from coopnode.modules.trade_accounts.price_lists import files
 
 PROBLEM_LABELS = {
     "unknown_sku": "not in your catalog",
@@ -74,11 +70,14 @@ def import_price_list(
     Columns: sku, price or discount_percent, and optionally min_quantity, valid_from, valid_until and part_number.
     Nothing changes if any row is invalid. An existing list keeps its customers, currency and tax basis by default.
     """
+    from coopnode.inventory.importers.code_tables import InvalidRowsError
+    from coopnode.modules.trade_accounts.price_lists import files
+
     name, overview = " ".join((name or file.stem).split()), state.execute(ListPriceLists())
     previous = next((row for row in overview.price_lists if row.name == name), None)
     try:
         parsed = files.read_price_list(file, currency.upper() or (previous or overview).currency)
-    except files.InvalidRowsError as error:
+    except InvalidRowsError as error:
         for row in error.rows:
             output.print_note(str(row))
         raise

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from fractions import Fraction
+from functools import cached_property
 from typing import Any
 
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
@@ -17,6 +18,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.decimals import PRICE_PLACES, ExactNumber, decode_decimal, round_to_places
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.trade_accounts import AccountStatus
+from coopnode.sales.customer_accounts import CustomerContract
 from coopnode.storage import Transaction
 
 
@@ -49,13 +51,21 @@ def load_audience(tx: Transaction, own_id: bytes, price_list: PriceListRow) -> d
     }
 
 
-class CustomerContract:
+class PriceListContract(CustomerContract):
     """The price lists between one seller and one customer, at one time."""
 
     def __init__(self, tx: Transaction, lists: Iterable[PriceListRow], customer_id: bytes, now_ms: int) -> None:
         self._tx, self._customer_id, self._now_ms = tx, customer_id, now_ms
         self.lists = tuple(lists)
-        self._general_lines = self._find_lines("")
+        self.names = tuple(row.name for row in self.lists)
+
+    @cached_property
+    def _general_lines(self) -> list[tuple[PriceListRow, PriceLine]]:
+        return self._find_lines("")
+
+    def find_skus(self, part_number: str) -> list[str]:
+        """Return the SKUs that the customer knows by a part number."""
+        return [sku for row in self.lists for sku in self._tx.table(PriceListTable).find_skus(row.list_id, part_number)]
 
     def list_general_rules(self) -> list[DiscountRule]:
         """Return the current percentage discounts that are not limited to one SKU."""

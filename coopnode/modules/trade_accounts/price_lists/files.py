@@ -9,8 +9,7 @@ import csv
 import io
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from fractions import Fraction
@@ -23,14 +22,18 @@ from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.text import escape_csv_formula
 from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.column_names import describe_price_column, normalize_name
-from coopnode.inventory.importers.file_type import open_source
+from coopnode.inventory.importers.code_tables import (
+    PART_NUMBER_NAMES,
+    SKU_NAMES,
+    InvalidRowsError,
+    match_columns,
+    open_table,
+)
+from coopnode.inventory.importers.column_names import describe_price_column
 from coopnode.inventory.importers.models import BadRow
 from coopnode.inventory.importers.tables import (
-    HeaderPredicate,
     TableRow,
     TableSource,
-    UnreadableFileError,
     format_columns,
 )
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow
@@ -42,15 +45,6 @@ from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LI
 
 ALL_PRODUCTS = "*"
 """In the SKU column. An empty cell is an error, so that a slip cannot discount the whole catalog."""
-SKU_NAMES = (
-    "(supplier |vendor |seller |our )?(sku|(item|article|product) ?(no|nr|number|code|id))|code|item"
-    "|artikel ?(nr|nummer)|art nr|artnr|ref|reference|code (article|produit)"
-)
-PART_NUMBER_NAMES = (
-    "((customer|buyer|your|my) )?(part|material) ?(no|nr|number)"
-    "|(customer|buyer|your|my) (sku|(item|article) (no|number))"
-    "|(kunden ?artikel|material|teile|ihre artikel) ?(nr|nummer)|(reference|ref|code) client|votre reference"
-)
 _COLUMN_NAMES = {
     "sku": SKU_NAMES,
     "part_number": PART_NUMBER_NAMES,
@@ -68,17 +62,8 @@ _COLUMN_NAMES = {
     ".*(price|preis|prix).*",
 }
 _EXPORT_COLUMNS = tuple(name for name in _COLUMN_NAMES if name not in ("per", "sku", "price"))
-_MAX_REPORTED_ROWS = 20
 _CURRENCY_MARK = re.compile("[^0-9.,' \u00a0\u202f+()-]")
 T = TypeVar("T")
-
-
-class InvalidRowsError(InvalidInputError):
-    """A file has invalid rows. `rows` describes the first ones."""
-
-    def __init__(self, rows: list[BadRow]) -> None:
-        super().__init__(Message("Nothing was imported. Invalid rows: {count}.", count=len(rows)))
-        self.rows = [Message("Row {row}: {reason}", row=row.row, reason=row.cause) for row in rows[:_MAX_REPORTED_ROWS]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,28 +81,6 @@ class ParsedPriceList:
         if None not in (chosen, self.tax_included) and chosen != self.tax_included:
             raise InvalidInputError("The name of the price column contradicts the tax setting. Change one of them.")
         return self.tax_included if chosen is None else chosen
-
-
-@contextmanager
-def open_table(path: Path, is_known_header: HeaderPredicate) -> Iterator[TableSource]:
-    """Open a CSV file or spreadsheet. Raises InvalidInputError, also while the rows are read."""
-    try:
-        source = open_source(path, is_known_header)
-        if not isinstance(source, TableSource):
-            raise InvalidInputError("{name} is not a table. Save it as CSV.", name=path.name)
-        yield source
-    except UnreadableFileError as error:
-        raise InvalidInputError(error.message) from error
-
-
-def match_columns(columns: Iterable[str], patterns: Mapping[str, str]) -> dict[str, list[str]]:
-    """Return the columns by the first field whose pattern matches their whole normalized name."""
-    matches: dict[str, list[str]] = {}
-    for column in columns:
-        name = normalize_name(column)
-        if field := next((field for field, pattern in patterns.items() if re.fullmatch(pattern, name)), None):
-            matches.setdefault(field, []).append(column)
-    return matches
 
 
 def read_price_list(path: Path, currency: str) -> ParsedPriceList:

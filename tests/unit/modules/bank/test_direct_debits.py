@@ -10,17 +10,17 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.bank.direct_debits import operations as direct_debits
-from coopnode.treasury import reports
-from coopnode.treasury.rpc_schemas import (
+from coopnode.modules.bank.direct_debits.rpc_schemas import (
     CollectStatements,
     GetCollectionPlan,
     GetDirectDebitFile,
     GetMandate,
     GrantMandate,
-    MarkStatementPaid,
     RequestMandates,
     RevokeMandate,
 )
+from coopnode.treasury import reports
+from coopnode.treasury.rpc_schemas import MarkStatementPaid
 from tests.support.bank_files import parse_valid_pain
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc

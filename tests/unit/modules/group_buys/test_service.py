@@ -12,7 +12,13 @@ from coopnode.common.i18n import use_locale
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
-from coopnode.modules.group_buys import labels
+from coopnode.modules.group_buys import (
+    CANCELLATION_MESSAGES,
+    CLOSED_MESSAGE,
+    DIVIDED_AGAIN_MESSAGE,
+    FULL_MESSAGE,
+    INVALID_SHARE_MESSAGE,
+)
 from coopnode.modules.group_buys import service as group_buy_service
 from coopnode.modules.group_buys.rpc_schemas import CancelGroupBuy
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
@@ -73,7 +79,7 @@ def test_group_buy_below_minimum_is_canceled_at_no_cost(group_buy_env: GroupBuyE
     ) == ("canceled", "below_minimum")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        labels.CANCELLATION_MESSAGES["below_minimum"].id,
+        CANCELLATION_MESSAGES["below_minimum"].id,
     )
     assert get_supplier_statuses(group_buy_env) == []
 
@@ -149,7 +155,7 @@ def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: Grou
     group_buy_env.advance_time(2 * DAY_MINUTES)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        labels.CANCELLATION_MESSAGES["timed_out"].id,
+        CANCELLATION_MESSAGES["timed_out"].id,
     )
     group_buy_env.net.offline.clear()
     group_buy_env.post.retry_now("bert")
@@ -186,7 +192,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
     if status == "accepted":
         assert order["total"]["minor"] == 2 * price_minor + 500
     else:
-        assert order["history"][-1]["text"] == labels.CANCELLATION_MESSAGES["terms_changed"].id
+        assert order["history"][-1]["text"] == CANCELLATION_MESSAGES["terms_changed"].id
         assert get_supplier_statuses(group_buy_env) == ["canceled"]
 
 
@@ -197,7 +203,7 @@ def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironme
     group_buy_env.close_group_buy(group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        labels.CANCELLATION_MESSAGES["terms_changed"].id,
+        CANCELLATION_MESSAGES["terms_changed"].id,
     )
 
 
@@ -209,7 +215,7 @@ def test_shares_are_canceled_when_the_supplier_cancels(group_buy_env: GroupBuyEn
     group_buy_env.execute("anna", rpc(SubmitOrderAction), order=order["id"], side="seller", action="cancel")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "canceled",
-        labels.CANCELLATION_MESSAGES["rejected"].id,
+        CANCELLATION_MESSAGES["rejected"].id,
     )
 
 
@@ -230,7 +236,7 @@ def test_short_delivery_is_divided_again(group_buy_env: GroupBuyEnvironment, is_
     share = group_buy_env.view_group_buy("cora", group_buy)["own_share"]
     assert (share["allotted"], share["status"]) == ({"oil": 9}, "accepted")
     assert share["total"]["minor"] == 9 * 530 + 1, "her part of the shipping is cut to keep the agreed price"
-    assert labels.DIVIDED_AGAIN_MESSAGE.id in get_share_outcome(group_buy_env, "cora", group_buy)[1]
+    assert DIVIDED_AGAIN_MESSAGE.id in get_share_outcome(group_buy_env, "cora", group_buy)[1]
 
 
 def test_shortage_falls_on_shares_that_are_not_handed_out(group_buy_env: GroupBuyEnvironment) -> None:
@@ -281,14 +287,14 @@ def test_organizer_can_cancel(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy_env.execute("bert", rpc(CancelGroupBuy), group_buy=group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "rejected",
-        labels.CANCELLATION_MESSAGES["by_organizer"].id,
+        CANCELLATION_MESSAGES["by_organizer"].id,
     )
 
 
 def test_automatic_rejection_is_translated(group_buy_env: GroupBuyEnvironment) -> None:
     with use_locale("de"):
         rejected = request_raw_share(group_buy_env, "cora", "other", ("other", 1))
-        assert rejected["history"][-1]["text"] == labels.CLOSED_MESSAGE.translate() != labels.CLOSED_MESSAGE.id
+        assert rejected["history"][-1]["text"] == CLOSED_MESSAGE.translate() != CLOSED_MESSAGE.id
 
 
 # Recovery from backups
@@ -346,7 +352,7 @@ def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env
     group_buy_env.advance_time(8 * DAY_MINUTES)
     assert (get_supplier_statuses(group_buy_env), get_share_outcome(group_buy_env, "cora", group_buy)) == (
         [],
-        ("rejected", labels.CANCELLATION_MESSAGES["timed_out"].id),
+        ("rejected", CANCELLATION_MESSAGES["timed_out"].id),
     )
 
 
@@ -387,22 +393,22 @@ def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -
     for details, reason in (
         (
             request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1), seat=1),
-            labels.INVALID_SHARE_MESSAGE.id,
+            INVALID_SHARE_MESSAGE.id,
         ),
         (
             request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1), ("oil", 1)),
-            labels.INVALID_SHARE_MESSAGE.id,
+            INVALID_SHARE_MESSAGE.id,
         ),
-        (request_raw_share(group_buy_env, "cora", group_buy, ("water", 1)), labels.INVALID_SHARE_MESSAGE.id),
-        (request_raw_share(group_buy_env, "cora", "other", ("other", 1)), labels.CLOSED_MESSAGE.id),
-        (request_raw_share(group_buy_env, "cora", group_buy, ("oil", 31)), labels.FULL_MESSAGE.id),
+        (request_raw_share(group_buy_env, "cora", group_buy, ("water", 1)), INVALID_SHARE_MESSAGE.id),
+        (request_raw_share(group_buy_env, "cora", "other", ("other", 1)), CLOSED_MESSAGE.id),
+        (request_raw_share(group_buy_env, "cora", group_buy, ("oil", 31)), FULL_MESSAGE.id),
     ):
         assert (details["status"], details["history"][-1]["text"]) == ("rejected", reason)
     group_buy_env.execute("bert", rpc(SetCustomerTerms), customer="dora", status="approved", currency="EUR")
     group_buy_env.join(group_buy, dora=24)
     group_buy_env.close_group_buy(group_buy)
     late = request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1))
-    assert (late["status"], late["history"][-1]["text"]) == ("rejected", labels.CLOSED_MESSAGE.id)
+    assert (late["status"], late["history"][-1]["text"]) == ("rejected", CLOSED_MESSAGE.id)
     assert group_buy_env.view_group_buy("cora", group_buy)["products"][0]["claimed_pieces"] == 24
 
 

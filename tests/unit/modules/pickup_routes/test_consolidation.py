@@ -14,6 +14,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.pickup_routes import consolidation, route_tracking
+from coopnode.modules.pickup_routes.rpc_schemas import ListRouteDeliveries, RemovePickupRoute, SetPickupRoute
 from coopnode.modules.standing_orders import operations as standing_orders
 from coopnode.modules.standing_orders import scheduler
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder
@@ -23,8 +24,8 @@ from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import GetOrder, GetPickList, ListOrders, ListRouteDeliveries, SubmitOrderAction
-from coopnode.sales.shipping.rpc_schemas import RemovePickupRoute, SetPickupRoute, SetShippingMethod
+from coopnode.sales.orders.rpc_schemas import GetOrder, GetPickList, ListOrders, SubmitOrderAction
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.support.companies import get_user
 from tests.support.members import InMemoryCoop

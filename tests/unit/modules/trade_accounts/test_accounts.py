@@ -22,10 +22,11 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     ListCustomers,
     ListSuppliers,
 )
-from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.estimate import estimate_cart
 from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.customer_accounts import CustomerTerms
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import BuyItems
 from coopnode.sales.orders.tax_exemptions import get_exemption_reason
@@ -260,7 +261,7 @@ def test_cart_shows_what_an_exempt_customer_is_charged(env: OrderEnvironment, st
 
 
 def test_exemption_does_not_cover_the_order_for_a_group_buy() -> None:
-    account = TradeAccountRow(b"seller", b"customer", b"home", status="approved", exemption_reason="School")
+    account = CustomerTerms(True, b"home", "EUR", False, 0, False, exemption_reason="School", verified_vat_id=None)
     assert [get_exemption_reason(account, request) for request in ({}, {"for_group_buy": "oats"})] == ["School", ""]
 
 

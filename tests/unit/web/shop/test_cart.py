@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
-from coopnode.sales.shipping.rpc_schemas import SetPickupRoute, SetShippingMethod
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.services import checkout, guest_quota
 from tests.support.rpc import rpc

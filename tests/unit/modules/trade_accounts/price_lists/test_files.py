@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.inventory.importers import code_tables
 from coopnode.modules.trade_accounts.price_lists import files
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow
 from coopnode.protocol.orders.price_lines import PriceLine
@@ -70,7 +71,7 @@ def test_export_reads_back(tmp_path: Path) -> None:
     ],
 )
 def test_one_invalid_row_rejects_the_file(tmp_path: Path, row: str, reason: str) -> None:
-    with pytest.raises(files.InvalidRowsError) as error:
+    with pytest.raises(code_tables.InvalidRowsError) as error:
         read(tmp_path, f"sku,price,discount,from,until,currency\na,1.00,,,,EUR\n{row}\n")
     (message,) = map(str, error.value.rows)
     assert message.startswith("Row 3: ")
@@ -94,6 +95,6 @@ def test_unusable_file(tmp_path: Path, text: str, reason: str) -> None:
 
 def test_percentage_that_a_spreadsheet_stores_as_a_fraction_is_not_guessed(tmp_path: Path) -> None:
     path = write_ods(tmp_path / "prices.ods", [("SKU", "Discount"), ("a", 10), ("b", 0.1), ("c", "0.5 %")])
-    with pytest.raises(files.InvalidRowsError) as error:
+    with pytest.raises(code_tables.InvalidRowsError) as error:
         files.read_price_list(path, "EUR")
     assert [str(row)[:32] for row in error.value.rows] == ["Row 3: the discount is ambiguous"]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from coopnode.common.i18n import Message
+from coopnode.common.features import get_modules
+from coopnode.common.i18n import Message, _
 
 REFUSED = Message("This shop does not take orders from you or through this site. Please contact the shop.").id
 NOT_RESERVED = Message(
@@ -23,5 +24,21 @@ NOT_COLLECTED = Message(
     "This order has expired because it was not picked up in time. Any late payment is due back to the buyer."
 ).id
 TOO_MANY_QUOTES = Message("This order was changed too often. Place a new one.").id
+UNAVAILABLE = Message("None of these items are currently available.").id
+RESERVED = Message("These items are reserved for another customer. Try again in 20 minutes.").id
+UNDELIVERABLE = Message(
+    "Shipping needs a complete address in the quoted country, and an email address or phone number."
+).id
+OFFER_UNAVAILABLE = Message(
+    "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one."
+).id
+REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES}
+AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED}
+AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
+
+
+def translate_text(text: str) -> str:
+    """Translate an automatic text, and return any other as it is."""
+    return _(text) if text in AUTOMATIC_MESSAGES else text

@@ -12,17 +12,18 @@ from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.modules.stripe import account as stripe_account
-from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.web.request_bodies import (
     read_body,
 )
+from coopnode.web.services.container import WebServices
 
 
-def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the webhook routes."""
+    node = services.node
 
     async def handle_stripe_webhook(request: web.Request) -> web.Response:
         """Verify a Stripe event and have the order that it concerns checked with Stripe."""

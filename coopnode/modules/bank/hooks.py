@@ -1,0 +1,26 @@
+"""What keeps the bank pages switched on."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import Message
+from coopnode.core import hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.bank.direct_debits import mandates
+from coopnode.modules.bank.rpc_schemas import TransactionStatus
+from coopnode.modules.bank.tables import BankTransactionTable
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.storage import Transaction
+
+
+@hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Count the mandates that this member has given or holds, and the transactions that await a decision."""
+    mailbox, obligations = MessageBox(tx, context), []
+    threads = (
+        (*mandates.list_own_threads(mailbox), *mandates.list_member_threads(mailbox)) if context.membership else ()
+    )
+    if count := len({thread.thread_id for thread in threads if thread.state.grant}):
+        obligations.append(Message("Direct debit mandates: {count}", count=count))
+    if count := tx.table(BankTransactionTable).count_by_status().get(TransactionStatus.REVIEW, 0):
+        obligations.append(Message("Bank transactions to review: {count}", count=count))
+    return obligations

@@ -1,0 +1,61 @@
+"""How group buys take part in orders."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.group_buys import participation, queries, service
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GroupBuyStatus, is_group_buy_share
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales import hooks as sales_hooks
+from coopnode.sales.hooks import LocalOrder
+from coopnode.sales.orders.operations import STATUS_FILTERS
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
+
+
+@sales_hooks.order_changed.implement
+def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
+    """Link a share or a bulk order to its group buy."""
+    checkout_id = queries.get_group_buy_checkout_id(local.order, local.side)
+    if checkout_id not in (None, row.cart_id):
+        tx.orders.save(replace(row, cart_id=checkout_id))
+
+
+@sales_hooks.take_over_sale.implement
+def take_over_sale(tx: Transaction, local: LocalOrder) -> bool:
+    """Count, quote and accept the participants' shares."""
+    return is_group_buy_share(local.order) and service.handle_share(local.mailbox, local.thread_id, local.order)
+
+
+@sales_hooks.advance_order.implement
+def advance_order(tx: Transaction, local: LocalOrder) -> bool:
+    """Advance the group buy that a purchase from a supplier belongs to, if any."""
+    key, context = queries.get_initial_request(local.order).get(FOR_GROUP_BUY, ""), local.mailbox.context
+    group_buy = queries.get_own_group_buy(tx, context, key) if key and local.side is OrderSide.BUYER else None
+    if group_buy is not None and context.publisher.is_up_to_date:
+        service.advance_group_buy(local.mailbox, key, group_buy)
+    return group_buy is not None
+
+
+@sales_hooks.check_order_event.implement
+def check_order_event(tx: Transaction, local: LocalOrder, kind: OrderEventKind) -> None:
+    """Hold participants to their shares."""
+    if local.side is OrderSide.BUYER and kind is OrderEventKind.CANCEL:
+        participation.check_can_withdraw(local.mailbox, local.order)
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Count the group buys that this member is organizing, or in which it has an unfinished order."""
+    count = 0
+    for entry in queries.list_known_group_buys(tx, context, include_inactive=True):
+        rows = (*tx.orders.list_by_cart(entry.checkout_id), *tx.orders.list_group_buy_shares(entry.checkout_id))
+        is_running = entry.group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
+        has_open_order = any(row.status not in STATUS_FILTERS["closed"] for row in rows)
+        count += has_open_order or (is_running and entry.organizer == context.member_id)
+    return [Message("Open group buys: {count}", count=count)] if count else []

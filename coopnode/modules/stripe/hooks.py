@@ -1,0 +1,21 @@
+"""What keeps card payments switched on."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import Message
+from coopnode.core import hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.stripe.account import STRIPE_JOB
+from coopnode.protocol.orders.events import PaymentKind
+from coopnode.sales.payments.methods import load_payment_methods
+from coopnode.storage import Transaction
+
+
+@hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Name the methods on offer, and count the orders that may still be paid, refunded or disputed."""
+    methods = (method for method in load_payment_methods(tx) if method.kind == PaymentKind.STRIPE)
+    obligations = [Message("Payment method: {name}", name=method.name) for method in methods]
+    if count := tx.jobs.count(kind=STRIPE_JOB):
+        obligations.append(Message("Orders that are still checked with Stripe: {count}", count=count))
+    return obligations

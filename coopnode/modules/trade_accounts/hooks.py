@@ -1,0 +1,45 @@
+"""How trade accounts take part in orders."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts import balances
+from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales import hooks as sales_hooks
+from coopnode.sales.hooks import LocalOrder
+from coopnode.sales.orders.seller_automation import send_to_buyer
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
+
+
+@sales_hooks.order_changed.implement
+def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
+    """Keep the customer's balance up to date."""
+    if local.side is OrderSide.SELLER:
+        balances.index_order(local.mailbox, local.thread_id, local.order)
+
+
+@sales_hooks.advance_order.implement
+def advance_order(tx: Transaction, local: LocalOrder) -> bool:
+    """Settle a sale with prepaid credit, and then tell the customer their balance."""
+    if local.side is OrderSide.BUYER:
+        return False
+    if payment := balances.build_prepaid_event(tx, local.thread_id, local.order):
+        send_to_buyer(local.mailbox, local.thread_id, local.order, payment)
+    else:
+        balances.report_order(local.mailbox, local.thread_id)
+    return payment is not None
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Name this member's price lists, and count the accounts that are in force or have money or goods outstanding."""
+    lists = tx.table(PriceListTable).list_by_seller(context.member_id)
+    obligations = [Message("Price list: {name}", name=row.name) for row in lists]
+    if count := tx.table(TradeAccountTable).count_open(context.member_id):
+        obligations.append(Message("Open trade accounts: {count}", count=count))
+    return obligations

@@ -1,0 +1,74 @@
+"""Trade accounts and price lists as the base's pricing, payment and accounting see them."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Mapping
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.core.context import NodeContext
+from coopnode.modules.trade_accounts import accounts, balances, views
+from coopnode.modules.trade_accounts.price_lists.contracts import PriceListContract, list_customer_lists
+from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.trade_accounts import AccountStatus
+from coopnode.sales import hooks
+from coopnode.sales.customer_accounts import CustomerAccounts, CustomerContract, CustomerTerms, PrepaidEntry
+from coopnode.storage import Transaction
+
+
+@hooks.open_customer_accounts.implement
+def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
+    """Return this node's trade accounts."""
+    return _TradeAccounts(tx)
+
+
+class _TradeAccounts(CustomerAccounts):
+    def __init__(self, tx: Transaction) -> None:
+        self._tx, self._table = tx, tx.table(TradeAccountTable)
+
+    def find_terms(self, seller: bytes, customer_id: bytes) -> CustomerTerms | None:
+        account = self._table.get(seller, customer_id)
+        if account is None or account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
+            return None
+        return CustomerTerms(
+            is_approved=account.status == AccountStatus.APPROVED,
+            home=account.home,
+            currency=account.currency,
+            has_credit=bool(account.credit_limit_minor or json.loads(account.statement).get("prepaid_minor")),
+            payment_days=account.payment_days,
+            is_invoiced_monthly=bool(account.monthly_invoice),
+            exemption_reason=account.exemption_reason,
+            verified_vat_id=accounts.load_details(account).get("vat_id") if account.vat_id_verified else None,
+        )
+
+    def list_contracts(
+        self, context: NodeContext, customer_id: bytes, site: bytes = b""
+    ) -> Mapping[bytes, CustomerContract]:
+        lists, now_ms = defaultdict(list), context.env.now_ms()
+        for row in list_customer_lists(self._tx, context.member_id, customer_id, site):
+            lists[row.seller].append(row)
+        return {seller: PriceListContract(self._tx, rows, customer_id, now_ms) for seller, rows in lists.items()}
+
+    def grant_credit(self, mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+        return balances.grant_credit(mailbox, thread_id, order)
+
+    def is_credit_granted(self, thread_id: bytes) -> bool:
+        row = self._table.get_order(thread_id)
+        return row is not None and not row.is_held
+
+    def list_names(self, seller: bytes) -> dict[bytes, str]:
+        return {row.customer_id: row.name for row in self._table.list_by_seller(seller)}
+
+    def list_prepaid_entries(self, context: NodeContext, catalog: CatalogReader) -> list[PrepaidEntry]:
+        entries = []
+        for row in self._table.list_credits():
+            account = self._table.get(context.member_id, row.customer_id)
+            name = row.customer_id.hex()[:8] if account is None else views.get_customer_name(catalog, account)
+            entries.append(PrepaidEntry(row.at_ms, name, row.amount_minor, row.currency, row.reference))
+        return entries
+
+    def list_collective_orders(self, reference: str) -> list[bytes]:
+        return self._table.list_collective_orders(reference)
