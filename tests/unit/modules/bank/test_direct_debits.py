@@ -23,6 +23,7 @@ from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import MarkStatementPaid
 from tests.support.bank_files import parse_valid_pain
 from tests.support.members import InMemoryCoop
+from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
 from tests.unit.cli.test_order import open_offline_cli
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
@@ -221,3 +222,11 @@ def test_new_thread_does_not_hide_earlier_debits(transport: FakeTransport) -> No
         transport.execute("anna", rpc(RequestMandates), creditor=CREDITOR)
     assert len(grant(transport, "bert")["debits"]) == 1
     assert get_statuses(transport)["bert"] == "debited"
+
+
+def test_mandate_is_an_obligation_for_both_sides_until_it_is_revoked(transport: FakeTransport) -> None:
+    contexts, mandate = [transport.net[name].context for name in IBANS], ["Direct debit mandates: 1"]
+    grant(transport, "bert")
+    assert [list_obligations(context, "bank") for context in contexts] == [mandate, mandate, []]
+    transport.execute("bert", rpc(RevokeMandate))
+    assert [list_obligations(context, "bank") for context in contexts] == [[], [], []]

@@ -40,6 +40,7 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import GetTreasuryReport
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, run_poll
 from tests.unit.modules.group_buys import group_buy_environment
@@ -491,3 +492,20 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
     )
     organizer = settled.totals[context.member_id, "EUR"]
     assert (organizer.shares_fee_minor, organizer.group_buy_fee_minor) == (113, 114)
+
+
+def test_group_buy_is_an_obligation_for_those_who_take_part(group_buy_env: GroupBuyEnvironment) -> None:
+    contexts = [group_buy_env.net[name].context for name in ("bert", "cora", "dora")]
+    group_buy, is_open = group_buy_env.create_group_buy(), ["Open group buys: 1"]
+    group_buy_env.join(group_buy, cora=12)
+    assert [list_obligations(context, "group_buys") for context in contexts] == [is_open, is_open, []]
+    group_buy_env.execute("bert", rpc(CancelGroupBuy), group_buy=group_buy)
+    assert [list_obligations(context, "group_buys") for context in contexts] == [[], [], []]
+
+
+def test_share_is_not_priced_as_a_listing_without_the_module(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.create_group_buy()
+    group_buy_env.net.run_operation("bert", rpc(AddListing), sku="oil", listing=group_buy_environment.OIL)
+    with without_hooks():
+        group_buy_env.join(group_buy, cora=12)
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "rejected"

@@ -29,6 +29,7 @@ from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.support.companies import get_user
 from tests.support.members import InMemoryCoop
+from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales.order_environment import CUSTOMER
@@ -229,3 +230,18 @@ def test_standing_order_repeats_the_delivery_with_its_stops(post: FakeTransport)
         post.execute("carl", scheduler.advance_standing_order, standing_id=standing_id)
     delivery = post.net.run_operation("hub", rpc(GetOrder), order="2027-00002")
     assert (delivery["total"]["minor"], [stop["number"] for stop in delivery["pickups"]]) == (500, ["2027-00002"] * 2)
+
+
+def test_open_delivery_is_an_obligation_for_carrier_and_buyer(post: FakeTransport) -> None:
+    contexts = [post.net[name].context for name in ("hub", "carl", "anna")]
+    route, delivery = "Pickup route: cargo bike", "Open deliveries: 1"
+    order_with_route(post)
+    assert [list_obligations(context, "pickup_routes") for context in contexts] == [[route, delivery], [delivery], []]
+    act(post, "hub", "cancel")
+    assert [list_obligations(context, "pickup_routes") for context in contexts] == [[route], [], []]
+
+
+def test_route_is_rejected_without_the_module(post: FakeTransport) -> None:
+    with without_hooks():
+        order_with_route(post)
+    assert [item["status"] for item in get_guest_orders(post)] == ["accepted", "accepted", "rejected"]

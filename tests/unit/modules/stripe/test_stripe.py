@@ -26,6 +26,7 @@ from coopnode.sales.payments.rpc_schemas import (
     RemovePaymentMethod,
 )
 from coopnode.storage import Transaction
+from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -313,3 +314,14 @@ async def test_refund_outlasts_any_outage_and_cannot_be_discarded(card: CardShop
     card.stripe.is_down = False
     await card.poll()
     assert [refund["amount"] for refund in card.stripe.refunds] == [100]
+
+
+async def test_paid_order_is_an_obligation_while_it_can_be_disputed(card: CardShop) -> None:
+    await card.pay()
+    card.shop.send_event("anna", card.order, "shipment")
+    assert list_obligations(card.context, "stripe") == [
+        "Payment method: stripe",
+        "Orders that are still checked with Stripe: 1",
+    ]
+    await card.poll(200 * DAY_MINUTES)
+    assert list_obligations(card.context, "stripe") == ["Payment method: stripe"]

@@ -33,9 +33,10 @@ from coopnode.sales.orders.tax_exemptions import get_exemption_reason
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
-from tests.unit.modules.trade_accounts.trade_environment import export_accounting, get_balances, set_terms
+from tests.unit.modules.trade_accounts.trade_environment import export_accounting, get_balances, open_account, set_terms
 from tests.unit.sales.order_environment import CUSTOMER, INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.unit.sales.payments.test_methods import add_method
 
@@ -306,3 +307,27 @@ def test_invalid_terms_change_nothing(env: OrderEnvironment, terms: dict[str, An
     with pytest.raises((InvalidInputError, NotFoundError), match=message):
         set_terms(env, **terms)
     assert list_statuses(env, "anna", ListCustomers) == []
+
+
+def test_account_is_an_obligation_for_both_sides_until_it_is_closed(env: OrderEnvironment) -> None:
+    contexts = [env.net[name].context for name in ("anna", "bert")]
+    open_account(env, credit_limit_minor=10_000)
+    assert [list_obligations(context, "trade_accounts") for context in contexts] == [["Open trade accounts: 1"]] * 2
+    set_terms(env, status="declined")
+    assert [list_obligations(context, "trade_accounts") for context in contexts] == [[], []]
+
+
+def test_order_on_account_is_held_without_the_module(env: OrderEnvironment) -> None:
+    open_account(env, credit_limit_minor=10_000)
+    order = env.buy(price_limit=None)
+    with without_hooks():
+        env.send_event("bert", order, "place_order")
+    assert get_statuses(env, order) == ["ordered"]
+
+
+def test_order_on_account_counts_even_if_the_node_has_lost_the_module_state(env: OrderEnvironment) -> None:
+    open_account(env, credit_limit_minor=10_000)
+    order = env.buy(price_limit=None)
+    env.net["anna"].context.write(lambda tx: tx.connection.execute("DELETE FROM module_states").rowcount)
+    env.send_event("bert", order, "place_order")
+    assert (get_statuses(env, order), get_balances(env)["balance"]) == (["accepted"], 950)

@@ -1,0 +1,20 @@
+"""Ask a module for its obligations, and run the base as if no module were installed."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+from unittest.mock import patch
+
+from coopnode.core import hooks
+from coopnode.core.context import NodeContext
+
+
+def list_obligations(context: NodeContext, name: str) -> list[str]:
+    """Return what keeps a module from being disabled."""
+    (function,) = hooks.list_obligations.load(lambda module: module.name == name)
+    return [message.translate() for message in context.database.read(function, context)]
+
+
+def without_hooks() -> AbstractContextManager[object]:
+    """Call no module's hooks."""
+    return patch.object(hooks.Hook, "load", return_value=())
