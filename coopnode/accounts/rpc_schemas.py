@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Annotated
 
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission, Role
 from coopnode.common.rpc import RpcRequest
 
@@ -48,18 +50,21 @@ class AddUser(RpcRequest[UserView], tag="user.add"):
 
 
 class SetUser(RpcRequest[UserView], tag="user.set"):
-    """Change a user with immediate effect. None keeps a value."""
+    """Change a user's role or right to vote, or disable them."""
 
     permission = Permission.USERS_WRITE
     sensitive_action = Message("Changed a user's access")
+    # Takes effect at once. None keeps a value.
     username: str
-    role: Role | None = None
-    can_vote: bool | None = None
-    is_disabled: bool | None = None
+    role: Annotated[Role | None, Option("What the user may see and change.")] = None
+    can_vote: Annotated[bool | None, Option("Grant or withdraw the right to vote.", "--vote/--no-vote")] = None
+    is_disabled: Annotated[bool | None, Option("Block the user, or let them log in again.", "--disable/--enable")] = (
+        None
+    )
 
 
 class RemoveUser(RpcRequest[UserView], tag="user.remove"):
-    """Remove a user with their credentials and sessions. Their audit log entries stay."""
+    """Remove a user. Their entries in the audit log stay."""
 
     permission = Permission.USERS_WRITE
     sensitive_action = Message("Removed a user")

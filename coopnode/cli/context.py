@@ -86,8 +86,14 @@ def pass_state(function: Callable[Concatenate[CliContext, P], T]) -> Callable[P,
 
 
 def json_option(function: F) -> F:
-    """Add the `--json` option."""
-    return click.option("--json", "as_json", is_flag=True, help="Print JSON output.")(function)
+    """Add the `--json` option; see `output.exit_if_json`."""
+
+    def remember(context: click.Context, _: click.Parameter, value: bool) -> None:
+        context.meta[output.JSON_OUTPUT_KEY] = value
+
+    return click.option(
+        "--json", "as_json", is_flag=True, expose_value=False, callback=remember, help="Print JSON output."
+    )(function)
 
 
 def with_examples(*lines: str) -> Callable[[F], F]:
@@ -99,6 +105,17 @@ def with_examples(*lines: str) -> Callable[[F], F]:
         return function
 
     return decorate
+
+
+def add_command(group: click.Group, name: str, *examples: str) -> Callable[[Callable[..., None]], click.Command]:
+    """Add a command that has `--json` and takes the `CliContext` first. See `add_operation` for simple ones.
+
+    An example is a whole command line, or what follows `coopnode GROUP NAME`. The default has no arguments.
+    """
+    lines = [
+        text if "coopnode " in text else f"coopnode {group.name} {name} {text}".rstrip() for text in examples or [""]
+    ]
+    return lambda function: json_option(group.command(name)(with_examples(*lines)(pass_state(function))))
 
 
 def get_key_passphrase(data_dir: DataDirectory) -> str | None:

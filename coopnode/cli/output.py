@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from coopnode.node.liveness.models import LivenessFinding
 
 PROGRESS_LINE_INTERVAL_S = 5.0
+JSON_OUTPUT_KEY = "coopnode.json_output"
 
 
 def print_line(text: str = "", *, multiline: bool = False) -> None:
@@ -42,6 +43,19 @@ def print_json(value: Any, *, indent: int | None = 2) -> None:
     import msgspec
 
     click.echo(json.dumps(msgspec.to_builtins(_render_messages(value)), indent=indent).replace("\x7f", "\\u007f"))
+
+
+def wants_json() -> bool:
+    """Return whether the running command was given `--json`."""
+    context = click.get_current_context(silent=True)
+    return context is not None and context.meta.get(JSON_OUTPUT_KEY, False)
+
+
+def exit_if_json(result: object) -> None:
+    """With `--json`, print the command's result and end it successfully. What follows the call is for people."""
+    if wants_json():
+        print_json(result)
+        raise click.exceptions.Exit
 
 
 def _render_messages(value: Any) -> Any:
@@ -64,10 +78,12 @@ def _render_messages(value: Any) -> Any:
     return render(value)
 
 
-def print_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print a table. Columns whose names start with '>' are right-aligned."""
+def print_table(columns: Sequence[str], rows: Iterable[Sequence[object]], *, empty: str = "") -> None:
+    """Print a table, or the text *empty* if it has no rows. Columns whose names start with '>' are right-aligned."""
     cells = [[sanitize_text("" if cell is None else str(cell)) for cell in row] for row in rows]
-    if sys.stdout.isatty():
+    if empty and not cells:
+        print_line(empty)
+    elif sys.stdout.isatty():
         _print_rich_table(columns, cells)
     else:
         _print_plain_table(columns, cells)
@@ -228,11 +244,9 @@ def format_stock(quantity: str | None, *, is_available: bool | None) -> str:
     return {True: "in stock", False: "out of stock", None: ""}[is_available] if quantity is None else quantity
 
 
-def print_published(result: PublishResult, message: str, *, as_json: bool) -> None:
+def print_published(result: PublishResult, message: str) -> None:
     """Print the result of a command that changed published data, and whether publishing is still pending."""
-    if as_json:
-        print_json(result)
-        return
+    exit_if_json(result)
     print_line(message)
     print_publication_status(result.publication)
 

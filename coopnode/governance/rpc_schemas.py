@@ -240,7 +240,7 @@ class GetProposal(RpcRequest[ProposalView], tag="vote.show"):
 
 
 class SecondProposal(RpcRequest[ProposalView], tag="vote.second"):
-    """Second a proposal so that it goes to a vote."""
+    """Second PROPOSAL. This is not a vote in favor."""
 
     permission = Permission.GOVERNANCE_VOTE
     proposal: str
@@ -270,7 +270,7 @@ class ConfirmBallot(RpcRequest[BallotStatus], tag="vote.confirm"):
 
 
 class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):
-    """Comment on a proposal."""
+    """Post a comment on PROPOSAL, visible to all members."""
 
     permission = Permission.GOVERNANCE_VOTE
     proposal: str
@@ -278,7 +278,10 @@ class CommentOnProposal(RpcRequest[ProposalView], tag="vote.comment"):
 
 
 class ConcludeProposal(RpcRequest[ProposalView], tag="vote.conclude"):
-    """Publish the proposer's summary of the outcome of a vote."""
+    """Publish the outcome of your PROPOSAL as TEXT.
+
+    Run the command again to correct it.
+    """
 
     permission = Permission.GOVERNANCE_VOTE
     proposal: str

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
 from msgspec import Struct, field
 
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -44,7 +45,7 @@ class IssuedSecret(Struct):
 
 
 class ListApiTokens(RpcRequest[ApiTokenList], tag="token.list"):
-    """List the tokens for the admin API."""
+    """List the tokens."""
 
     permission = Permission.SECURITY_WRITE
 
@@ -62,10 +63,11 @@ class AddApiToken(RpcRequest[IssuedSecret], tag="token.add"):
 
 
 class RevokeApiToken(RpcRequest[ApiTokenList], tag="token.revoke"):
-    """Revoke a token. Its requests that have not been committed yet fail."""
+    """Revoke a token at once."""
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Revoked an API token")
+    # Its requests that have not been committed yet fail.
     name: str
 
 
@@ -118,7 +120,7 @@ class QueuedDeliveries(Struct):
 
 
 class ListWebhooks(RpcRequest[WebhookEndpointList], tag="webhook.list"):
-    """List the webhook endpoints."""
+    """List the endpoints."""
 
     permission = Permission.SECURITY_WRITE
 
@@ -135,14 +137,21 @@ class AddWebhook(RpcRequest[IssuedSecret], tag="webhook.add"):
 
 
 class SetWebhook(RpcRequest[WebhookEndpointList], tag="webhook.set"):
-    """Change an endpoint. None leaves a field unchanged."""
+    """Change, pause or resume an endpoint."""
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Changed a webhook")
+    # None leaves a field unchanged.
     name: str
-    url: str | None = None
-    events: list[str] | None = None
-    is_paused: bool | None = None
+    url: Annotated[str | None, Option("The new URL.")] = None
+    events: Annotated[
+        list[str] | None,
+        Option(
+            "Repeatable. An event type such as order.placed or notification, or 'order.*'. Replaces the current ones.",
+            "--event",
+        ),
+    ] = None
+    is_paused: Annotated[bool | None, Option("While paused, events are queued.", "--pause/--resume")] = None
     """The events of a paused endpoint are queued until it is resumed."""
 
 
@@ -155,7 +164,7 @@ class RemoveWebhook(RpcRequest[WebhookEndpointList], tag="webhook.remove"):
 
 
 class RotateWebhookSecret(RpcRequest[IssuedSecret], tag="webhook.rotate"):
-    """Replace an endpoint's signing secret. For a day, deliveries are signed with both."""
+    """Replace an endpoint's signing secret. For 24 hours, deliveries are signed with both."""
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Changed a webhook")
@@ -163,26 +172,26 @@ class RotateWebhookSecret(RpcRequest[IssuedSecret], tag="webhook.rotate"):
 
 
 class SendTestWebhook(RpcRequest[QueuedDeliveries], tag="webhook.test"):
-    """Queue a `test` event for an endpoint."""
+    """Send a test event."""
 
     permission = Permission.SECURITY_WRITE
     name: str
 
 
 class RedeliverWebhooks(RpcRequest[QueuedDeliveries], tag="webhook.redeliver"):
-    """Send a logged event again, with the same ID."""
+    """Send a logged event again or, without EVENT_ID, all that have failed."""
 
     permission = Permission.SECURITY_WRITE
     name: str
-    event_id: str = ""
+    event_id: Annotated[str, Argument()] = ""
     """Empty for all events whose delivery has failed."""
 
 
 class ListWebhookDeliveries(RpcRequest[WebhookDeliveryList], tag="webhook.log"):
-    """List the latest deliveries."""
+    """Show the deliveries of the last 30 days, newest first."""
 
     permission = Permission.SECURITY_WRITE
-    name: str = ""
+    name: Annotated[str, Argument()] = ""
     """Empty for all endpoints."""
-    only_failed: bool = False
-    limit: int = 50
+    only_failed: Annotated[bool, Option("Only deliveries that have been given up.", "--failed")] = False
+    limit: Annotated[int, Option("Maximum number of rows.", limits=(1, 1_000), show_default=True)] = 50

@@ -131,14 +131,14 @@ class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
 
 
 class RemoveListing(RpcRequest[ListingChanged], tag="stock.remove"):
-    """Remove a listing and its stock from the catalog."""
+    """Remove a product from your catalog."""
 
     permission = Permission.PRODUCTS_WRITE
     sku: str
 
 
 class GetInventoryItem(RpcRequest[InventoryItemDetails], tag="stock.show"):
-    """Get one of the member's listings."""
+    """Show a product's details and stock. Use --json for all fields."""
 
     permission = Permission.PRODUCTS_READ
     sku: str
@@ -467,7 +467,7 @@ class SetReorderRule(RpcRequest[ReorderRuleView], tag="reorder.set"):
 
 
 class RemoveReorderRule(RpcRequest[ReorderRuleRemoved], tag="reorder.remove"):
-    """Remove a product's reorder rule."""
+    """Remove a product's reorder point."""
 
     permission = Permission.PURCHASING_WRITE
     sku: str

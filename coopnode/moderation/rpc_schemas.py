@@ -6,9 +6,11 @@ In requests, `member` is a name, an ID or a prefix of either, and an empty `sku`
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Annotated
 
 from msgspec import Struct
 
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import ProposalView
@@ -104,26 +106,29 @@ class ModerationLog(Struct):
 
 
 class GetModerationLog(RpcRequest[ModerationLog], tag="moderation.list"):
-    """Return the holds and every operator's decisions."""
+    """Show the holds, and what each member hides on their site."""
 
     permission = Permission.MODERATION_READ
 
 
 class HideTarget(RpcRequest[HidingResult], tag="moderation.hide"):
-    """Hide a listing or member on this site, tell all members why, and close the open reports about it."""
+    """Hide MEMBER's listing SKU on your site or, without a SKU, the member.
+
+    This takes effect at once and closes the reports about it. Other sites and existing orders are not affected.
+    """
 
     permission = Permission.MODERATION_WRITE
     member: str
-    reason: str
-    sku: str = ""
+    reason: Annotated[str, Option("Why. The seller, all members and any reporters see it.")]
+    sku: Annotated[str, Argument()] = ""
 
 
 class UnhideTarget(RpcRequest[HidingResult], tag="moderation.unhide"):
-    """Show a listing or member on this site again."""
+    """Undo `coopnode moderation hide`."""
 
     permission = Permission.MODERATION_WRITE
     member: str
-    sku: str = ""
+    sku: Annotated[str, Argument()] = ""
 
 
 class ProposeHold(RpcRequest[ProposalView], tag="moderation.hold"):
@@ -143,17 +148,18 @@ class ProposeHold(RpcRequest[ProposalView], tag="moderation.hold"):
 
 
 class ListReports(RpcRequest[ReportList], tag="moderation.reports"):
-    """Return buyers' reports to this site."""
+    """Show what buyers have reported on your site, oldest first."""
 
     permission = Permission.MODERATION_READ
-    include_decided: bool = False
+    include_decided: Annotated[bool, Option("Include reports that you have decided.", "--all")] = False
     limit: int = 100
     offset: int = 0
 
 
 class DismissReport(RpcRequest[ReportView], tag="moderation.dismiss"):
-    """Close a report without hiding anything. The reporter is told the reason. `report` is a prefix of its ID."""
+    """Close REPORT without hiding anything."""
 
     permission = Permission.MODERATION_WRITE
+    # The reporter is told the reason. `report` is a prefix of its ID.
     report: str
-    reason: str
+    reason: Annotated[str, Option("Why you take no action. The reporter sees it.")]

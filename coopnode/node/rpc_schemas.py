@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
@@ -16,6 +16,7 @@ from coopnode.catalog.schemas import (
     ThrottledMemberSchema,
 )
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
@@ -242,7 +243,7 @@ class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
 
 
 class GetProfile(RpcRequest[ProfileSchema], tag="profile.show"):
-    """Get the member's profile, including unpublished changes."""
+    """Show your public profile."""
 
     permission = Permission.SETTINGS_READ
 
@@ -375,20 +376,20 @@ class ChangedJobs(Struct):
 
 
 class ListFailedJobs(RpcRequest[FailedJobList], tag="job.list"):
-    """List the failed jobs."""
+    """List the latest failed jobs of each kind, with their cause and origin."""
 
     permission = Permission.SETTINGS_READ
 
 
 class RetryJobs(RpcRequest[ChangedJobs], tag="job.retry"):
-    """Try the failed job with this ID again, or all of this kind."""
+    """Have the running node try a failed job again, or all of one kind."""
 
     permission = Permission.SETTINGS_WRITE
-    job: str
+    job: Annotated[str, Argument("ID_OR_KIND")]
 
 
 class DiscardJobs(RpcRequest[ChangedJobs], tag="job.discard"):
-    """Delete the failed job with this ID, or all of this kind."""
+    """Delete a failed job, or all of one kind. The work stays undone."""
 
     permission = Permission.SECURITY_WRITE  # a job can be the owner's notice of changed credentials
-    job: str
+    job: Annotated[str, Argument("ID_OR_KIND")]

@@ -5,11 +5,14 @@ A requested period is a year ("2026") or a month ("2026-12"). Months in results 
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -240,10 +243,13 @@ class ProofRequestResult(Struct):
 
 
 class GetTreasuryReport(RpcRequest[TreasuryReportView], tag="treasury.show"):
-    """Return the treasury report. The period defaults to the current year."""
+    """Show the treasury for a year (2026) or month (2026-12).
+
+    PERIOD defaults to the current year.
+    """
 
     permission = Permission.TREASURY_READ
-    period: str = ""
+    period: Annotated[str, Argument()] = ""
 
 
 class SpendingCover(Struct):
@@ -286,11 +292,11 @@ class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"
 
 
 class ReverseJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.reverse"):
-    """Void the journal entry whose ID starts with `entry`. Treasurer only."""
+    """Void the journal entry with the ID ENTRY (treasurer only)."""
 
     permission = Permission.TREASURY_WRITE
     entry: str
-    reason: str
+    reason: Annotated[str, Option("What was wrong.")]
 
 
 class SetTreasuryAccount(RpcRequest[RecordedJournalEntry], tag="treasury.set_account"):
@@ -317,24 +323,27 @@ class ExportStatements(RpcRequest[TreasuryExport], tag="treasury.export_statemen
 
 
 class MarkStatementPaid(RpcRequest[StatementSettlement], tag="treasury.mark_paid"):
-    """Record that a member's monthly billing statement was paid. Treasurer only."""
+    """Mark MEMBER's statement as fully paid (treasurer only)."""
 
     permission = Permission.TREASURY_WRITE
     member: str
-    period: str = ""
-    currency: str = ""
+    period: Annotated[str, Argument()] = ""
+    currency: Annotated[str, Option("Currency. Default: the configured currency.", kind="currency")] = ""
     expected_minor: int | None = None
     """The outstanding amount shown to the user. If it has changed since, nothing is recorded."""
 
 
 class RequestProof(RpcRequest[ProofRequestResult], tag="treasury.request_proof"):
-    """Ask a seller and a buyer for the signed orders behind their differing reports for a month. Treasurer only."""
+    """Ask for the signed orders behind a dispute (treasurer only).
+
+    SELLER and BUYER are member IDs. PERIOD defaults to the last completed month.
+    """
 
     permission = Permission.TREASURY_WRITE
     seller: str
     buyer: str
-    period: str = ""
-    currency: str = ""
+    period: Annotated[str, Argument()] = ""
+    currency: Annotated[str, Option("Currency. Default: the configured currency.", kind="currency")] = ""
 
 
 class SetNodeCost(RpcRequest[PublishResult], tag="treasury.set_cost"):

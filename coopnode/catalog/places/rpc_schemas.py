@@ -36,7 +36,7 @@ class ImportPlaces(RpcRequest[PlaceCoverage], tag="place.import"):
 
 
 class RemovePlaces(RpcRequest[PlaceCoverage], tag="place.remove"):
-    """Delete the places of a country, given by name or code."""
+    """Delete the places of COUNTRY."""
 
     permission = Permission.SETTINGS_WRITE
     country: str

@@ -40,7 +40,7 @@ from coopnode.node.rpc_schemas import SnapshotDatabase
     "coopnode backup --check mill.backup",
 )
 @pass_unchecked_state
-def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, check: bool, as_json: bool) -> None:
+def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, check: bool) -> None:
     """Back up this node to a single file, even while it runs.
 
     PATH is a new file, or a directory in which a timestamped file is created.
@@ -48,7 +48,7 @@ def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, ch
     if check:
         if encrypt or keep is not None:
             raise InvalidInputError("--check cannot be combined with --passphrase or --keep.")
-        _verify_backup(path, as_json=as_json)
+        _verify_backup(path)
         return
     if keep is not None and not path.is_dir():
         raise InvalidInputError("--keep requires PATH to be a directory.")
@@ -63,9 +63,7 @@ def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, ch
         source = client.execute(SnapshotDatabase())
         file = node_backup.write_backup(state.data_dir, source, path, Environment(), passphrase)
     removed = [] if keep is None else node_backup.prune_backups(file, keep)
-    if as_json:
-        output.print_json({"file": str(file), "bytes": file.stat().st_size, "removed": list(map(str, removed))})
-        return
+    output.exit_if_json({"file": str(file), "bytes": file.stat().st_size, "removed": list(map(str, removed))})
     output.print_line(f"Backup created: {file} ({file.stat().st_size / 1e6:,.1f} MB).")
     if removed:
         output.print_line(f"Older backups removed: {len(removed)}.")
@@ -77,18 +75,16 @@ def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, ch
         )
 
 
-def _verify_backup(file: Path, *, as_json: bool) -> None:
+def _verify_backup(file: Path) -> None:
     from coopnode.node import backup as node_backup
 
     info = node_backup.verify_backup(
         file, prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
     )
-    if as_json:
-        output.print_json(
-            {"name": info.name, "member": info.member, "coop": info.coop, "created_at_ms": info.created_at_ms}
-        )
-    else:
-        output.print_line(f"Backup is valid: '{info.name}', {info.created_at_text}.")
+    output.exit_if_json(
+        {"name": info.name, "member": info.member, "coop": info.coop, "created_at_ms": info.created_at_ms}
+    )
+    output.print_line(f"Backup is valid: '{info.name}', {info.created_at_text}.")
 
 
 @click.command()
@@ -97,7 +93,7 @@ def _verify_backup(file: Path, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
 @pass_unchecked_state
-def restore(state: CliContext, *, file: Path, directory: Path | None, as_json: bool) -> None:
+def restore(state: CliContext, *, file: Path, directory: Path | None) -> None:
     """Restore a backup into a data directory.
 
     An existing node is moved aside, not deleted.
@@ -110,7 +106,7 @@ def restore(state: CliContext, *, file: Path, directory: Path | None, as_json: b
         raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=target.path)
     passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
     result = node_backup.restore_backup(file, passphrase, target, Environment())
-    if as_json:
+    if output.wants_json():
         previous_path = None if result.previous_path is None else str(result.previous_path)
         output.print_json({"data_dir": str(target.path), "member": result.info.member, "previous_path": previous_path})
         return

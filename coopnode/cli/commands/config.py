@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.members.rpc_schemas import CheckName
 from coopnode.node.control_client import SocketRpcClient
@@ -25,18 +25,13 @@ def config_group() -> None:
     """Show and change this node's settings."""
 
 
-@config_group.command("list")
-@json_option
-@with_examples("coopnode config list")
-@pass_state
-def list_settings(state: CliContext, *, as_json: bool) -> None:
+@add_command(config_group, "list")
+def list_settings(state: CliContext) -> None:
     """List all settings. Secrets are never shown."""
     from coopnode.common.config import SETTINGS, is_set_by_environment, load_config
 
     config = load_config(state.data_dir.config)
-    if as_json:
-        output.print_json({name: _get_value(config, name) for name in SETTINGS})
-        return
+    output.exit_if_json({name: _get_value(config, name) for name in SETTINGS})
     rows = [
         (name, _format_value(config, name), f"{setting.label}{' (from the environment)' * is_set_by_environment(name)}")
         for name, setting in SETTINGS.items()
@@ -44,30 +39,22 @@ def list_settings(state: CliContext, *, as_json: bool) -> None:
     output.print_table(("setting", "value", "description"), rows)
 
 
-@config_group.command("get")
+@add_command(config_group, "get", "port")
 @click.argument("name")
-@json_option
-@with_examples("coopnode config get port")
-@pass_state
-def get_setting(state: CliContext, name: str, *, as_json: bool) -> None:
+def get_setting(state: CliContext, name: str) -> None:
     """Print the value of the setting NAME. Secrets are never shown."""
     from coopnode.common.config import load_config
     from coopnode.common.setting_changes import get_definition
 
     get_definition(name)
     config = load_config(state.data_dir.config)
-    if as_json:
-        output.print_json({name: _get_value(config, name)})
-    else:
-        output.print_line(_format_value(config, name))
+    output.exit_if_json({name: _get_value(config, name)})
+    output.print_line(_format_value(config, name))
 
 
-@config_group.command("set")
+@add_command(config_group, "set", "backup_keep 14", "email shop@example.org language de")
 @click.argument("pairs", nargs=-1, required=True, metavar="NAME VALUE [NAME VALUE]...")
-@json_option
-@with_examples("coopnode config set backup_keep 14", "coopnode config set email shop@example.org language de")
-@pass_state
-def set_settings(state: CliContext, pairs: tuple[str, ...], *, as_json: bool) -> None:
+def set_settings(state: CliContext, pairs: tuple[str, ...]) -> None:
     """Change settings, all or none.
 
     Separate list items with semicolons. Leave out the value of a secret to be prompted for it. A running node applies
@@ -95,9 +82,8 @@ def set_settings(state: CliContext, pairs: tuple[str, ...], *, as_json: bool) ->
     update_settings(state.data_dir.config, changes)
     client = SocketRpcClient.find(state.data_dir)
     pending = [] if client is None else client.execute(ReloadSettings()).needs_restart
-    if as_json:
-        output.print_json({"changed": list(changes), "needs_restart": pending})
-    elif pending:
+    output.exit_if_json({"changed": list(changes), "needs_restart": pending})
+    if pending:
         output.print_line(f"Saved. Run `coopnode restart` to apply: {', '.join(pending)}.")
     else:
         output.print_line("Saved." if client is None else "Saved and applied.")

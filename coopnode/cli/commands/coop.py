@@ -8,12 +8,15 @@ from msgspec.structs import asdict
 from coopnode.cli import output
 from coopnode.cli.commands import members, successor
 from coopnode.cli.commands.vote_procedure import resign
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.governance.members.rpc_schemas import (
+    CoopView,
     CreateCoop,
     CreateInvitation,
     GetCoop,
     JoinCoop,
+    JoinResult,
     ListInvitations,
     RevokeInvitation,
 )
@@ -48,16 +51,14 @@ def coop() -> None:
 @json_option
 @with_examples("coopnode coop create 'Valley Traders'", "coopnode coop create 'Green Valley' --charter food")
 @pass_state
-def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) -> None:
+def create_coop(state: CliContext, name: str, charter: str) -> None:
     """Create the co-op NAME with you as its first member.
 
     The charter is the co-op's set of voting rules: how long polls last, how many members must take part and what
     majority is needed. Choose a preset with --charter; members can change the rules later by vote.
     """
     result = state.execute(CreateCoop(name=name, charter=charter))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"Created the co-op '{result.coop}' with ID {result.coop_id}.")
     output.print_line(
         f"Charter (the co-op's voting rules): '{charter}', {CHARTERS[charter]}. Run `coopnode policy` for details."
@@ -65,21 +66,16 @@ def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) ->
     output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business you want to invite.")
 
 
-@coop.command("invite")
+@add_command(coop, "invite", "--uses 3 --days 7")
 @click.option(
     "--uses", default=1, show_default=True, type=click.IntRange(1, 100), help="Number of times it can be used."
 )
 @click.option("--days", default=14, show_default=True, type=click.IntRange(1, 366), help="Days until it expires.")
-@json_option
-@with_examples("coopnode coop invite --uses 3 --days 7")
-@pass_state
-def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool) -> None:
+def create_invitation(state: CliContext, uses: int, days: int) -> None:
     """Create an invitation to send to a new member."""
     with state.open_client() as client:
         result, is_running = client.execute(CreateInvitation(uses=uses, days=days)), client.is_running
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     audience = "one business" if uses == 1 else f"{uses} businesses"
     output.print_note(
         f"Valid for {audience}, for {output.pluralize(days, 'day')}; it points to {', '.join(result.endpoints)}."
@@ -96,26 +92,20 @@ def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool)
     output.print_line(result.invitation)
 
 
-@coop.command("invitations")
+@add_command(coop, "invitations")
 @click.option("--revoke", metavar="ID", help="Revoke this invitation first.")
-@json_option
-@with_examples("coopnode coop invitations")
-@pass_state
-def list_invitations(state: CliContext, revoke: str | None, *, as_json: bool) -> None:
+def list_invitations(state: CliContext, revoke: str | None) -> None:
     """List your open invitations, or revoke one."""
     if revoke is not None:
         state.execute_and_broadcast(RevokeInvitation(revoke))
     invitations = state.execute(ListInvitations(endpoints=[])).invitations
-    if as_json:
-        output.print_json(
-            {
-                "invitations": [
-                    {name: value for name, value in asdict(entry).items() if name != "invitation"}
-                    for entry in invitations
-                ]
-            }
-        )
-        return
+    output.exit_if_json(
+        {
+            "invitations": [
+                {name: value for name, value in asdict(entry).items() if name != "invitation"} for entry in invitations
+            ]
+        }
+    )
     rows = [
         (
             entry.id,
@@ -124,24 +114,10 @@ def list_invitations(state: CliContext, revoke: str | None, *, as_json: bool) ->
         )
         for entry in invitations
     ]
-    if rows:
-        output.print_table(("id", "used", "expires"), rows)
-    else:
-        output.print_line("You have no open invitations.")
+    output.print_table(("id", "used", "expires"), rows, empty="You have no open invitations.")
 
 
-@coop.command("join")
-@click.argument("invitation")
-@click.option("--associate", is_flag=True, help="Join as a non-voting associate.")
-@json_option
-@with_examples("coopnode coop join coopnode:...")
-@pass_state
-def join_coop(state: CliContext, invitation: str, *, associate: bool, as_json: bool) -> None:
-    """Join a co-op using an INVITATION from a member."""
-    result = state.execute(JoinCoop(invitation, associate=associate))
-    if as_json:
-        output.print_json(result)
-        return
+def _print_joined(result: JoinResult) -> None:
     output.print_line(f"Found the co-op '{result.coop}' with {output.pluralize(result.member_count, 'member')}.")
     if result.state == "member":
         output.print_line("This node is a member.")
@@ -151,16 +127,7 @@ def join_coop(state: CliContext, invitation: str, *, associate: bool, as_json: b
         output.print_line("Next: `coopnode run`. `coopnode status` shows when you have been admitted.")
 
 
-@coop.command("show")
-@json_option
-@with_examples("coopnode coop show")
-@pass_state
-def show_coop(state: CliContext, *, as_json: bool) -> None:
-    """Show the members and the sync state of their catalogs."""
-    result = state.execute(GetCoop())
-    if as_json:
-        output.print_json(result)
-        return
+def _print_coop(result: CoopView) -> None:
     output.print_line(f"{result.coop} ({result.coop_id}), latest block {result.block}")
     output.print_members(result.members)
 
@@ -177,3 +144,7 @@ for command in (
     resign,
 ):
     coop.add_command(command)
+
+
+add_operation(coop, JoinCoop, _print_joined, "coopnode:...")
+add_operation(coop, GetCoop, _print_coop)

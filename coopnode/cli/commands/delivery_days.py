@@ -5,8 +5,9 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
-from coopnode.sales.shipping.rpc_schemas import ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
+from coopnode.sales.shipping.rpc_schemas import DeliveryDaysList, ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
 
 WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
@@ -17,7 +18,12 @@ def delivery_days() -> None:
     """Offer delivery or pickup on fixed days, with cut-off times and capacity."""
 
 
-@delivery_days.command("set")
+@add_command(
+    delivery_days,
+    "set",
+    "van tue fri --cutoff 18:00 --capacity 30 --closed 2027-12-24",
+    "pick-up sat --days-before 2 --hours 9:00-13:00 --time-zone Europe/Berlin",
+)
 @click.argument("method")
 @click.argument("weekdays", nargs=-1, required=True, type=click.Choice(WEEKDAYS, case_sensitive=False))
 @click.option("--days-before", type=int, default=1, show_default=True, help="Orders close this many days before.")
@@ -26,12 +32,6 @@ def delivery_days() -> None:
 @click.option("--hours", default="", help="Hours to show to buyers, such as 14:00-18:00.")
 @click.option("--capacity", type=int, help="Orders per day. Default: no limit.")
 @click.option("--closed", multiple=True, help="A date, or a period such as 2027-08-02..2027-08-15. Repeatable.")
-@json_option
-@with_examples(
-    "coopnode delivery-days set van tue fri --cutoff 18:00 --capacity 30 --closed 2027-12-24",
-    "coopnode delivery-days set pick-up sat --days-before 2 --hours 9:00-13:00 --time-zone Europe/Berlin",
-)
-@pass_state
 def set_days(
     state: CliContext,
     method: str,
@@ -43,7 +43,6 @@ def set_days(
     hours: str,
     capacity: int | None,
     closed: tuple[str, ...],
-    as_json: bool,
 ) -> None:
     """Offer METHOD only on these weekdays, replacing its previous days.
 
@@ -51,19 +50,10 @@ def set_days(
     """
     numbers = tuple(WEEKDAYS.index(name) + 1 for name in weekdays)
     request = SetDeliveryDays(method, numbers, days_before, cutoff, time_zone, hours, capacity, closed)
-    output.print_published(state.execute(request), f"Saved the days of '{method}'.", as_json=as_json)
+    output.print_published(state.execute(request), f"Saved the days of '{method}'.")
 
 
-@delivery_days.command("list")
-@json_option
-@with_examples("coopnode delivery-days list")
-@pass_state
-def list_days(state: CliContext, *, as_json: bool) -> None:
-    """List your schedules and the orders booked on the coming days."""
-    result = state.execute(ListDeliveryDays())
-    if as_json:
-        output.print_json(result)
-        return
+def _print_days(result: DeliveryDaysList) -> None:
     for schedule in result.schedules:
         weekdays = " ".join(WEEKDAYS[number - 1] for number in schedule.weekdays)
         output.print_line(f"{schedule.method}: {weekdays} {schedule.hours}".rstrip())
@@ -79,12 +69,5 @@ def list_days(state: CliContext, *, as_json: bool) -> None:
     output.print_publication_status(result.publication)
 
 
-@delivery_days.command("remove")
-@click.argument("method")
-@json_option
-@with_examples("coopnode delivery-days remove van")
-@pass_state
-def remove_days(state: CliContext, method: str, *, as_json: bool) -> None:
-    """Offer METHOD without fixed days again."""
-    result = state.execute(RemoveDeliveryDays(method))
-    output.print_published(result, f"'{method}' no longer has fixed days.", as_json=as_json)
+add_operation(delivery_days, ListDeliveryDays, _print_days)
+add_operation(delivery_days, RemoveDeliveryDays, "'{method}' no longer has fixed days.", "van")

@@ -37,7 +37,7 @@ STATUS_LABELS = {"error": "ERROR", "note": "note", "ok": "ok"}
 @json_option
 @with_examples("coopnode doctor", "coopnode doctor --repair")
 @pass_state
-def doctor(state: CliContext, *, repair: bool, full: bool, as_json: bool) -> None:
+def doctor(state: CliContext, *, repair: bool, full: bool) -> None:
     """Check this node for problems and suggest fixes.
 
     Changes nothing without --repair, and can run while the node is running. Exits with code 1 if a problem is found.
@@ -55,7 +55,7 @@ def doctor(state: CliContext, *, repair: bool, full: bool, as_json: bool) -> Non
             repairs = _run_repairs(data_dir, key_passphrase)
     report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
-    if as_json:
+    if output.wants_json():
         output.print_json(
             {
                 "is_healthy": is_healthy,

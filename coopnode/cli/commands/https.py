@@ -10,7 +10,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.run import restart_node
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.control_client import SocketRpcClient
 
@@ -106,12 +106,9 @@ def disable(state: CliContext) -> None:
     output.print_line(f"HTTPS is off, and your shop is no longer at {config.public_url}.")
 
 
-@https.command()
+@add_command(https, "renew")
 @click.option("--force", is_flag=True, help="Replace the certificate even if it is not due, as after a key leak.")
-@json_option
-@with_examples("coopnode https renew")
-@pass_state
-def renew(state: CliContext, *, force: bool, as_json: bool) -> None:
+def renew(state: CliContext, *, force: bool) -> None:
     """Retry a failed certificate request now.
 
     The node renews and retries by itself. Use this after fixing a problem, instead of waiting for the next attempt.
@@ -120,10 +117,8 @@ def renew(state: CliContext, *, force: bool, as_json: bool) -> None:
     if status.problem is not None and status.next_attempt_at_ms is not None:
         output.print_note(f"The node tries again at {output.format_time(status.next_attempt_at_ms)}.")
     _check_certificate(status)
-    if as_json:
-        output.print_json(status)
-    else:
-        _print_certificate(status)
+    output.exit_if_json(status)
+    _print_certificate(status)
 
 
 def _request_certificate(state: CliContext, *, force: bool) -> CertificateStatus:

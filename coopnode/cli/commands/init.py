@@ -7,22 +7,24 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 import click
 from click.core import ParameterSource
 
-from coopnode.catalog.schemas import CoordinatesSchema
+from coopnode.catalog.schemas import CoordinatesSchema, ProfileSchema
 from coopnode.cli import output
 from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
 from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
+    add_command,
     json_option,
     pass_state,
     read_passphrase_from_env,
     with_examples,
 )
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY, CURRENCY, LANGUAGE
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError
@@ -73,12 +75,8 @@ def init(
     *,
     encrypt: bool,
     sheet: Path | None,
-    as_json: bool,
     name: str,
-    host: str,
-    port: int,
-    port_mapping: str,
-    currency: str,
+    **fields: Any,
 ) -> None:
     """Create a node: data directory, keys and settings.
 
@@ -94,20 +92,16 @@ def init(
                 "--sheet cannot be combined with --from: an archive has no recovery key. Keep your existing "
                 "recovery sheet."
             )
-        _import_archive(state.data_dir, archive, code, as_json=as_json)
+        _import_archive(state.data_dir, archive, code)
         return
     key_passphrase = get_new_passphrase() if encrypt else None
     check_sheet_path(sheet)
     from coopnode.node.setup.new_node import create_node
 
-    node = create_node(
-        state.data_dir, key_passphrase, name=name, host=host, port=port, port_mapping=port_mapping, currency=currency
-    )
+    node = create_node(state.data_dir, key_passphrase, name=name, **fields)
     if sheet is not None:
         write_recovery_sheet(sheet, RecoverySheet(name, node.member, node.recovery_key))
-    if as_json:
-        output.print_json(node)
-        return
+    output.exit_if_json(node)
     output.print_line(f"Created the node of '{name}' in {node.data_dir}.")
     output.print_line(f"Member: {node.member}")
     print_recovery_key(node.recovery_key, sheet)
@@ -131,7 +125,7 @@ def print_recovery_key(key: str, sheet: Path | None = None) -> None:
         output.print_line(f"It was also written to {sheet}. Print that file, then delete it.")
 
 
-def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *, as_json: bool) -> None:
+def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None) -> None:
     """Import an exported node. Options from the command line override the archived settings."""
     from coopnode.common import config as config_module
     from coopnode.node.archives import archive as hosting_archive
@@ -150,9 +144,7 @@ def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *,
 
         validate_config(config)
         config_module.save_config(data_dir.config, config)
-    if as_json:
-        output.print_json({"data_dir": str(data_dir.path), "name": config.name})
-        return
+    output.exit_if_json({"data_dir": str(data_dir.path), "name": config.name})
     output.print_line(f"Imported the node of '{config.name}' into {data_dir.path}.")
     output.print_line("Next: `coopnode run`. The node first syncs with its peers and then resumes.")
     output.print_line("The host had access to your keys. Replace them with `coopnode key rotate --recovery`.")
@@ -179,16 +171,48 @@ def profile() -> None:
     """Manage your public profile."""
 
 
-@profile.command("show")
-@json_option
-@with_examples("coopnode profile show")
-@pass_state
-def show_profile(state: CliContext, *, as_json: bool) -> None:
-    """Show your public profile."""
-    current = state.execute(GetProfile())
-    if as_json:
-        output.print_json(current)
-        return
+@add_command(
+    profile,
+    "set",
+    "--address 'Mill Street 4, 12345 Town' --country DE --location 52.5163,13.3777",
+    "--opening-hours 'Mo-Fr 8-18, Sa 8-12' --location 52.5163,13.3777",
+)
+@click.option("--name", help="Business name. Default: the configured name.")
+@click.option("--description", "text", help="Short description of the business.")
+@click.option("--address", help="Postal address.")
+@click.option("--country", type=COUNTRY, help="Country: its name or two-letter code.")
+@click.option("--email", help="Email address.")
+@click.option("--phone", help="Phone number.")
+@click.option("--url", help="Website, starting with https:// or http://.")
+@click.option("--language", "languages", multiple=True, type=LANGUAGE, help="A language you speak. Repeatable.")
+@click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
+@click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
+@click.option("--logo", type=click.File("rb"), help="Image file with your logo: JPEG, PNG, WebP or GIF.")
+def set_profile(
+    state: CliContext,
+    /,
+    *,
+    name: str | None,
+    location: str | None,
+    logo: BinaryIO | None,
+    languages: tuple[str, ...],
+    **texts: str | None,
+) -> None:
+    """Publish your profile, replacing the previous one entirely."""
+    from coopnode.common import config
+    from coopnode.storage.image_store import ImageStore
+
+    new_profile = ProfileInput(
+        name=config.load_config(state.data_dir.config).name if name is None else name,
+        languages=list(languages) or None,
+        place=None if location is None else _parse_coordinates(location),
+        logo=None if logo is None else ImageStore(state.data_dir.images).add_own_image(logo.read()).hex(),
+        **texts,
+    )
+    output.print_published(state.execute(SetProfile(new_profile)), "Profile saved.")
+
+
+def _print_profile(current: ProfileSchema) -> None:
     place = current.place
     output.print_fields(
         {
@@ -206,49 +230,6 @@ def show_profile(state: CliContext, *, as_json: bool) -> None:
     )
 
 
-@profile.command("set")
-@click.option("--name", help="Business name. Default: the configured name.")
-@click.option("--description", "text", help="Short description of the business.")
-@click.option("--address", help="Postal address.")
-@click.option("--country", type=COUNTRY, help="Country: its name or two-letter code.")
-@click.option("--email", help="Email address.")
-@click.option("--phone", help="Phone number.")
-@click.option("--url", help="Website, starting with https:// or http://.")
-@click.option("--language", "languages", multiple=True, type=LANGUAGE, help="A language you speak. Repeatable.")
-@click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
-@click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
-@click.option("--logo", type=click.File("rb"), help="Image file with your logo: JPEG, PNG, WebP or GIF.")
-@json_option
-@with_examples(
-    "coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE --location 52.5163,13.3777",
-    "coopnode profile set --opening-hours 'Mo-Fr 8-18, Sa 8-12' --location 52.5163,13.3777",
-)
-@pass_state
-def set_profile(
-    state: CliContext,
-    /,
-    *,
-    name: str | None,
-    location: str | None,
-    logo: BinaryIO | None,
-    languages: tuple[str, ...],
-    as_json: bool,
-    **texts: str | None,
-) -> None:
-    """Publish your profile, replacing the previous one entirely."""
-    from coopnode.common import config
-    from coopnode.storage.image_store import ImageStore
-
-    new_profile = ProfileInput(
-        name=config.load_config(state.data_dir.config).name if name is None else name,
-        languages=list(languages) or None,
-        place=None if location is None else _parse_coordinates(location),
-        logo=None if logo is None else ImageStore(state.data_dir.images).add_own_image(logo.read()).hex(),
-        **texts,
-    )
-    output.print_published(state.execute(SetProfile(new_profile)), "Profile saved.", as_json=as_json)
-
-
 def _parse_coordinates(text: str) -> CoordinatesSchema:
     from decimal import Decimal, InvalidOperation
 
@@ -259,3 +240,6 @@ def _parse_coordinates(text: str) -> CoordinatesSchema:
         raise InvalidInputError(
             "'{text}' is not a valid location: use latitude,longitude in degrees, such as 52.5163,13.3777.", text=text
         ) from error
+
+
+add_operation(profile, GetProfile, _print_profile)

@@ -8,13 +8,15 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands import inventory_export, inventory_import
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     GetInventoryItem,
     InventoryItem,
+    InventoryItemDetails,
     ListInventory,
     LookUpBarcode,
     RemoveListing,
@@ -28,23 +30,27 @@ def inventory() -> None:
     """Manage your products and stock levels."""
 
 
-@inventory.command("set")
+@add_command(inventory, "set", "RYE-1KG 12", "CLOTH-RED 2.5", "REPAIR in")
 @click.argument("sku")
 @click.argument("quantity")
-@json_option
-@with_examples("coopnode stock set RYE-1KG 12", "coopnode stock set CLOTH-RED 2.5", "coopnode stock set REPAIR in")
-@pass_state
-def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> None:
+def set_stock(state: CliContext, sku: str, quantity: str) -> None:
     """Set a product's stock: a quantity, `in` or `out`."""
     if quantity in ("in", "out"):
         request = SetStock(sku, available=quantity == "in")
         label = "in stock" if request.available else "out of stock"
     else:
         request, label = SetStock(sku, parse_quantity_option(quantity)), quantity
-    output.print_published(state.execute(request), f"{sku}: {label}", as_json=as_json)
+    output.print_published(state.execute(request), f"{sku}: {label}")
 
 
-@inventory.command("add")
+@add_command(
+    inventory,
+    "add",
+    "RYE-1KG 'Rye bread, 1 kg' --price 4.20 --quantity 12 --category 'Food > Bread'",
+    "MARKER --gtin 4006381333931 --price 1.80",
+    "SCREW-4 'Screw 4 x 40' --price 3.80 --per 100 --tax 19 --net",
+    "GOUDA Gouda --price 24.90 --unit kg --tax 7 --final-weight 10",
+)
 @click.argument("sku")
 @click.argument("title", default="")
 @click.option("--price", help="Price, such as 4.20.")
@@ -81,17 +87,7 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
 @click.option("--category", help="Category path: 'Food > Bread'.")
 @click.option("--tag", "tags", multiple=True, help="Search tag. Repeatable.")
 @click.option("--url", help="URL of the product page.")
-@json_option
-@with_examples(
-    "coopnode stock add RYE-1KG 'Rye bread, 1 kg' --price 4.20 --quantity 12 --category 'Food > Bread'",
-    "coopnode stock add MARKER --gtin 4006381333931 --price 1.80",
-    "coopnode stock add SCREW-4 'Screw 4 x 40' --price 3.80 --per 100 --tax 19 --net",
-    "coopnode stock add GOUDA Gouda --price 24.90 --unit kg --tax 7 --final-weight 10",
-)
-@pass_state
-def add_product(
-    state: CliContext, /, sku: str, title: str, *, quantity: str | None, as_json: bool, **options: Any
-) -> None:
+def add_product(state: CliContext, /, sku: str, title: str, *, quantity: str | None, **options: Any) -> None:
     """Add or replace a product.
 
     Without TITLE, the title, brand, category, size and image are copied from other members' listings with the same
@@ -99,34 +95,18 @@ def add_product(
     """
     quantity_milli = None if quantity is None else parse_quantity_option(quantity)
     result = state.execute(AddListing(sku, _build_listing(state, title, options), quantity_milli))
-    output.print_published(result, f"Saved {sku}.", as_json=as_json)
+    output.print_published(result, f"Saved {sku}.")
 
 
-@inventory.command("remove")
-@click.argument("sku")
-@json_option
-@with_examples("coopnode stock remove RYE-1KG")
-@pass_state
-def remove_product(state: CliContext, sku: str, *, as_json: bool) -> None:
-    """Remove a product from your catalog."""
-    result = state.execute(RemoveListing(sku))
-    output.print_published(result, f"Removed {sku}.", as_json=as_json)
-
-
-@inventory.command("list")
+@add_command(inventory, "list", "", "--limit 100 --offset 1000 --json")
 @click.option(
     "--limit", default=1_000, show_default=True, type=click.IntRange(1, 10_000), help="Maximum number of products."
 )
 @click.option("--offset", default=0, show_default=True, type=click.IntRange(0), help="Number of products to skip.")
-@json_option
-@with_examples("coopnode stock list", "coopnode stock list --limit 100 --offset 1000 --json")
-@pass_state
-def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> None:
+def list_stock(state: CliContext, limit: int, offset: int) -> None:
     """List your products. Unpublished changes are marked with +."""
     result = state.execute(ListInventory(limit, offset))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     products = result.listings
     if products:
         output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
@@ -135,17 +115,7 @@ def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> 
     output.print_publication_status(result.publication)
 
 
-@inventory.command("show")
-@click.argument("sku")
-@json_option
-@with_examples("coopnode stock show RYE-1KG")
-@pass_state
-def show_product(state: CliContext, sku: str, *, as_json: bool) -> None:
-    """Show a product's details and stock. Use --json for all fields."""
-    item = state.execute(GetInventoryItem(sku))
-    if as_json:
-        output.print_json(item)
-        return
+def _print_product(item: InventoryItemDetails) -> None:
     from coopnode.common.money import format_tax_rate
     from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 
@@ -245,3 +215,7 @@ def _get_default_currency(state: CliContext) -> str:
 inventory.add_command(inventory_import.import_inventory)
 inventory.add_command(inventory_import.undo_import)
 inventory.add_command(inventory_export.export)
+
+
+add_operation(inventory, RemoveListing, "Removed {sku}.", "RYE-1KG")
+add_operation(inventory, GetInventoryItem, _print_product, "RYE-1KG")

@@ -23,14 +23,12 @@ from coopnode.inventory.rpc_schemas import ExportInventory
 @json_option
 @with_examples("coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld")
 @pass_state
-def export(state: CliContext, file: Path, format_name: str, *, as_json: bool) -> None:
+def export(state: CliContext, file: Path, format_name: str) -> None:
     """Export all your products, including unpublished ones.
 
     An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
     """
     # The node writes the file and may have a different working directory.
     result = state.execute(ExportInventory(str(file.absolute()), format_name))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"{output.pluralize(result.listing_count, 'product')} written to {file}.")

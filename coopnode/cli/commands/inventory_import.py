@@ -50,7 +50,6 @@ def import_inventory(
     yes: bool,
     keep_going: bool,
     dry_run: bool,
-    as_json: bool,
 ) -> None:
     """Import products from a file, creating, updating or withdrawing them by SKU.
 
@@ -81,7 +80,7 @@ def import_inventory(
                 return yes or (_can_prompt() and _prompt(pending))
 
             outcome = runner.run_import(client.execute, state.data_dir, file, options, confirm, progress.advance)
-    _print_outcome(outcome, options, as_json=as_json)
+    _print_outcome(outcome, options)
 
 
 @click.command("undo-import")
@@ -89,7 +88,7 @@ def import_inventory(
 @json_option
 @with_examples("coopnode stock undo-import --dry-run", "coopnode stock undo-import")
 @pass_state
-def undo_import(state: CliContext, *, dry_run: bool, as_json: bool) -> None:
+def undo_import(state: CliContext, *, dry_run: bool) -> None:
     """Undo the last import that changed anything.
 
     What was sold since stays deducted from the stock, and what you have edited since is kept.
@@ -97,9 +96,8 @@ def undo_import(state: CliContext, *, dry_run: bool, as_json: bool) -> None:
     state.data_dir.check_exists()
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
         status = client.execute(GetLastImport()) if dry_run else runner.undo_import(client.execute)
-    if as_json:
-        output.print_json(status)
-    elif (last := status.last) is None or (dry_run and not status.can_undo):
+    output.exit_if_json(status)
+    if (last := status.last) is None or (dry_run and not status.can_undo):
         output.print_line("There is no import to undo.")
     else:
         output.print_line(
@@ -151,10 +149,10 @@ def _print_questions(outcome: ImportOutcome) -> None:
         output.print_note(str(question))
 
 
-def _print_outcome(outcome: ImportOutcome, options: ImportOptions, *, as_json: bool) -> None:
+def _print_outcome(outcome: ImportOutcome, options: ImportOptions) -> None:
     """Print what was done and ignored. Raises NodeError if the import was stopped."""
     report, preview = outcome.report, outcome.preview
-    if as_json:
+    if output.wants_json():
         rows = {"listing_count" if name == "imported" else name: value for name, value in asdict(report).items()}
         changes = {name: value for name, value in asdict(preview or ImportPreview()).items() if name != "plan_id"}
         result = {"imported": outcome.is_imported, "publication": outcome.status and outcome.status.publication}
@@ -179,7 +177,7 @@ def _print_outcome(outcome: ImportOutcome, options: ImportOptions, *, as_json: b
             "Nothing was changed. Correct the file or map its columns (--map). To import it as it is, add --yes.",
             code="confirmation_required",
         )
-    if not as_json:
+    if not output.wants_json():
         _print_summary(outcome, preview, dry_run=options.dry_run)
 
 

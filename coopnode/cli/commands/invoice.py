@@ -6,7 +6,8 @@ import click
 from msgspec.structs import asdict
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.rpc import parse_request
 from coopnode.sales.invoices.rpc_schemas import (
@@ -43,7 +44,12 @@ def invoice_settings() -> None:
     """Manage your invoice settings and payment details."""
 
 
-@invoice_settings.command("set")
+@add_command(
+    invoice_settings,
+    "set",
+    "coopnode invoice settings set --payment-days 30 --automatic",
+    "coopnode invoice settings set --bic ''",
+)
 @click.option("--name", help="Legal business name.")
 @click.option("--address", help="Street and number.")
 @click.option("--postcode", help="Postcode.")
@@ -78,30 +84,16 @@ def invoice_settings() -> None:
 @click.option("--prefix", help="Invoice number prefix, such as C-.")
 @click.option("--automatic/--manual", default=None, help="Issue invoices automatically on shipment.")
 @click.option("--retention-years", type=int, help="Years for which invoices survive `order erase`. Default: 10.")
-@json_option
-@with_examples("coopnode invoice settings set --payment-days 30 --automatic", "coopnode invoice settings set --bic ''")
-@pass_state
-def set_invoice_settings(state: CliContext, /, *, as_json: bool, **options: str | int | None) -> None:
+def set_invoice_settings(state: CliContext, /, **options: str | int | None) -> None:
     """Update the settings for future invoices.
 
     Omitted options stay unchanged; '' clears a value.
     """
-    _print_settings(state.execute(parse_request(SetInvoiceSettings, options)), as_json)
+    _print_settings(state.execute(parse_request(SetInvoiceSettings, options)))
 
 
-@invoice_settings.command("show")
-@json_option
-@with_examples("coopnode invoice settings show")
-@pass_state
-def show_invoice_settings(state: CliContext, *, as_json: bool) -> None:
-    """Show your invoice settings."""
-    _print_settings(state.execute(GetInvoiceSettings()), as_json)
-
-
-def _print_settings(settings: InvoiceSettingsView, as_json: bool) -> None:
-    if as_json:
-        output.print_json(settings)
-        return
+def _print_settings(settings: InvoiceSettingsView) -> None:
+    output.exit_if_json(settings)
     fields = asdict(settings.issuer) | {
         "tax_free_eu_sales": settings.tax_free_eu_sales,
         "reverse_charge_tag": settings.reverse_charge_tag,
@@ -122,3 +114,6 @@ def _print_settings(settings: InvoiceSettingsView, as_json: bool) -> None:
     if settings.missing_fields:
         missing = ", ".join(_FIELD_LABELS.get(name, name) for name in settings.missing_fields)
         output.print_note(f"Before you can issue invoices, also set: {missing}.")
+
+
+add_operation(invoice_settings, GetInvoiceSettings, _print_settings, "coopnode invoice settings show")

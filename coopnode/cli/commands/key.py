@@ -9,12 +9,14 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key, prompt_new_passphrase
 from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
-from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members.rpc_schemas import (
     GetKey,
     GetRecoverySheet,
     KeyClaim,
+    KeyStatus,
     RecoverKeys,
     RotateKey,
     SetKeyPassphrase,
@@ -27,13 +29,10 @@ def key() -> None:
     """Rotate, encrypt and inspect this member's keys."""
 
 
-@key.command("rotate")
+@add_command(key, "rotate", "", "--recovery --sheet recovery.html")
 @click.option("--recovery", is_flag=True, help="Use the recovery key. Prompts for it.")
 @sheet_option
-@json_option
-@with_examples("coopnode key rotate", "coopnode key rotate --recovery --sheet recovery.html")
-@pass_state
-def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json: bool) -> None:
+def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None:
     """Switch to a new signing key, effective immediately.
 
     If this node's keys were stolen, use --recovery to replace the rotation key as well. A recovery key works only once,
@@ -51,20 +50,15 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json
         result = client.execute(RotateKey(recovery_key=recovery_key, passphrase=key_passphrase))
         if sheet is not None and result.recovery_key is not None:
             write_recovery_sheet(sheet, client.execute(GetRecoverySheet(result.recovery_key)))
-    if as_json:
-        output.print_json(result)
-    else:
-        output.print_line(f"The new key is valid from epoch {result.epoch}: {result.key}")
-        if result.recovery_key is not None:
-            print_recovery_key(result.recovery_key, sheet)
-        output.print_line("Create a new backup: older ones contain the old key.")
+    output.exit_if_json(result)
+    output.print_line(f"The new key is valid from epoch {result.epoch}: {result.key}")
+    if result.recovery_key is not None:
+        print_recovery_key(result.recovery_key, sheet)
+    output.print_line("Create a new backup: older ones contain the old key.")
 
 
-@key.command("protect")
-@json_option
-@with_examples("coopnode key protect")
-@pass_state
-def encrypt_keys(state: CliContext, *, as_json: bool) -> None:
+@add_command(key, "protect")
+def encrypt_keys(state: CliContext) -> None:
     """Encrypt the keys with a passphrase, or change it.
 
     The node asks for the passphrase at every start. For a service, set COOPNODE_PASSPHRASE or COOPNODE_PASSPHRASE_FILE.
@@ -73,25 +67,21 @@ def encrypt_keys(state: CliContext, *, as_json: bool) -> None:
     current = get_key_passphrase(state.data_dir)
     # The environment holds the current passphrase, so the new one must be prompted for.
     new = get_new_passphrase() if current is None else prompt_new_passphrase()
-    _change_passphrase(state, current, new, as_json=as_json)
+    _change_passphrase(state, current, new)
 
 
-@key.command("unprotect")
-@json_option
-@with_examples("coopnode key unprotect")
-@pass_state
-def decrypt_keys(state: CliContext, *, as_json: bool) -> None:
+@add_command(key, "unprotect")
+def decrypt_keys(state: CliContext) -> None:
     """Store the keys unencrypted, without a passphrase."""
     state.data_dir.check_exists()
-    _change_passphrase(state, get_key_passphrase(state.data_dir), None, as_json=as_json)
+    _change_passphrase(state, get_key_passphrase(state.data_dir), None)
 
 
-def _change_passphrase(state: CliContext, current: str | None, new: str | None, *, as_json: bool) -> None:
+def _change_passphrase(state: CliContext, current: str | None, new: str | None) -> None:
     with state.open_client(current) as client:
         result = client.execute(SetKeyPassphrase(passphrase=current, new_passphrase=new))
-    if as_json:
-        output.print_json(result)
-    elif result.is_encrypted:
+    output.exit_if_json(result)
+    if result.is_encrypted:
         output.print_line(
             "The keys are encrypted. The node cannot start without the passphrase, and it cannot be recovered."
         )
@@ -100,12 +90,9 @@ def _change_passphrase(state: CliContext, current: str | None, new: str | None, 
         output.print_line("The keys are now unencrypted. Anyone who can read this disk can act as you.")
 
 
-@key.command("recovery-sheet")
+@add_command(key, "recovery-sheet", "recovery.html")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@json_option
-@with_examples("coopnode key recovery-sheet recovery.html")
-@pass_state
-def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> None:
+def create_recovery_sheet(state: CliContext, *, file: Path) -> None:
     """Write a printable recovery sheet to FILE.
 
     The sheet has your recovery key, its QR code and instructions. The node does not store the key, so this command
@@ -115,27 +102,8 @@ def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> No
     state.data_dir.check_exists()
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
     write_recovery_sheet(file, state.execute(GetRecoverySheet(recovery_key)))
-    if as_json:
-        output.print_json({"file": str(file)})
-    else:
-        output.print_line(f"The recovery key is correct. Print {file}, then delete it.")
-
-
-@key.command("show")
-@json_option
-@with_examples("coopnode key show")
-@pass_state
-def show_key(state: CliContext, *, as_json: bool) -> None:
-    """Show whether the co-op accepts this node's key."""
-    result = state.execute(GetKey())
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line(f"Member: {result.member}")
-    output.print_line(f"Key: {result.key}, valid from epoch {result.epoch}")
-    output.print_line(KEY_STATE_MESSAGES[result.state])
-    if result.claim is not None:
-        _print_rekey_instructions(result.claim)
+    output.exit_if_json({"file": str(file)})
+    output.print_line(f"The recovery key is correct. Print {file}, then delete it.")
 
 
 KEY_STATE_MESSAGES = {
@@ -156,33 +124,12 @@ KEY_STATE_MESSAGES = {
 """Explanation of each key state."""
 
 
-def _print_rekey_instructions(claim: KeyClaim) -> None:
-    output.print_line()
-    output.print_line(
-        "Send this line to another member, who proposes it with `coopnode vote propose TITLE --rekey LINE`:"
-    )
-    output.print_line()
-    output.print_line(claim.text)
-    output.print_line()
-    output.print_line(
-        f"Its fingerprint is {claim.fingerprint}. Read it to the members over the phone so they can verify it is yours."
-    )
-
-
-@key.command("recover")
+@add_command(key, "recover", "coopnode:... 'Mill Street Bakery' --recovery", "coopnode:... 'Mill Street Bakery'")
 @click.argument("invitation")
 @click.argument("member")
 @click.option("--recovery", is_flag=True, help="Use the recovery key, so that no vote is needed. Prompts for it.")
 @sheet_option
-@json_option
-@with_examples(
-    "coopnode key recover coopnode:... 'Mill Street Bakery' --recovery",
-    "coopnode key recover coopnode:... 'Mill Street Bakery'",
-)
-@pass_state
-def recover_identity(
-    state: CliContext, invitation: str, member: str, *, recovery: bool, sheet: Path | None, as_json: bool
-) -> None:
+def recover_identity(state: CliContext, invitation: str, member: str, *, recovery: bool, sheet: Path | None) -> None:
     """Recover the identity of MEMBER after losing all data.
 
     Run this in a new data directory (`coopnode init`) with any INVITATION from another member. It creates new keys.
@@ -200,9 +147,7 @@ def recover_identity(
         )
     if sheet is not None:
         write_recovery_sheet(sheet, result)
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
     print_recovery_key(result.recovery_key, sheet)
     output.print_line("The recovery keys from `init` and on older sheets are no longer valid.")
@@ -211,3 +156,27 @@ def recover_identity(
         return
     _print_rekey_instructions(result.claim)
     output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")
+
+
+def _print_key(result: KeyStatus) -> None:
+    output.print_line(f"Member: {result.member}")
+    output.print_line(f"Key: {result.key}, valid from epoch {result.epoch}")
+    output.print_line(KEY_STATE_MESSAGES[result.state])
+    if result.claim is not None:
+        _print_rekey_instructions(result.claim)
+
+
+def _print_rekey_instructions(claim: KeyClaim) -> None:
+    output.print_line()
+    output.print_line(
+        "Send this line to another member, who proposes it with `coopnode vote propose TITLE --rekey LINE`:"
+    )
+    output.print_line()
+    output.print_line(claim.text)
+    output.print_line()
+    output.print_line(
+        f"Its fingerprint is {claim.fingerprint}. Read it to the members over the phone so they can verify it is yours."
+    )
+
+
+add_operation(key, GetKey, _print_key)

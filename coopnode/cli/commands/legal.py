@@ -7,9 +7,10 @@ from typing import BinaryIO
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.sales.legal.rpc_schemas import GetLegalTemplate, ListLegalTexts, SetLegalText
+from coopnode.sales.legal.rpc_schemas import GetLegalTemplate, LegalTextList, ListLegalTexts, SetLegalText
 
 _kind_argument = click.argument("kind", type=click.Choice(["imprint", "terms", "privacy", "withdrawal"]))
 _language_option = click.option("--language", default="en", show_default=True, help="The text's language, such as de.")
@@ -24,65 +25,34 @@ def legal() -> None:
     """
 
 
-@legal.command("list")
-@json_option
-@with_examples("coopnode legal list")
-@pass_state
-def list_texts(state: CliContext, *, as_json: bool) -> None:
-    """List your legal texts."""
-    result = state.execute(ListLegalTexts())
-    if as_json:
-        output.print_json(result)
-        return
-    if result.texts:
-        rows = [(text.kind, text.language, str(len(text.text)), text.digest[:12]) for text in result.texts]
-        output.print_table(("kind", "language", ">characters", "version"), rows)
-    else:
-        output.print_line("You have no legal texts. Start with `coopnode legal template imprint`.")
-    output.print_publication_status(result.publication)
-
-
-@legal.command("show")
+@add_command(legal, "show", "terms --language de")
 @_kind_argument
 @_language_option
-@json_option
-@with_examples("coopnode legal show terms --language de")
-@pass_state
-def show_text(state: CliContext, kind: str, *, language: str, as_json: bool) -> None:
+def show_text(state: CliContext, kind: str, *, language: str) -> None:
     """Print one of your legal texts."""
     texts = {(text.kind, text.language): text for text in state.execute(ListLegalTexts()).texts}
     if (text := texts.get((kind, language.lower()))) is None:
         raise NotFoundError("You have no such text in this language. See `coopnode legal list`.")
-    if as_json:
-        output.print_json(text)
-    else:
-        click.echo(text.text)
+    output.exit_if_json(text)
+    click.echo(text.text)
 
 
-@legal.command("template")
+@add_command(legal, "template", "withdrawal --language de")
 @_kind_argument
 @_language_option
-@json_option
-@with_examples("coopnode legal template withdrawal --language de")
-@pass_state
-def show_template(state: CliContext, kind: str, *, language: str, as_json: bool) -> None:
+def show_template(state: CliContext, kind: str, *, language: str) -> None:
     """Print a template with your business details. It is not legal advice."""
     template = state.execute(GetLegalTemplate(kind, language))
-    if as_json:
-        output.print_json(template)
-    else:
-        click.echo(template.text)
-        click.echo(str(template.disclaimer), err=True)
+    output.exit_if_json(template)
+    click.echo(template.text)
+    click.echo(str(template.disclaimer), err=True)
 
 
-@legal.command("set")
+@add_command(legal, "set", "terms terms.md --language de")
 @_kind_argument
 @click.argument("file", type=click.File("rb"))
 @_language_option
-@json_option
-@with_examples("coopnode legal set terms terms.md --language de")
-@pass_state
-def set_text(state: CliContext, kind: str, file: BinaryIO, *, language: str, as_json: bool) -> None:
+def set_text(state: CliContext, kind: str, file: BinaryIO, *, language: str) -> None:
     """Publish the text in FILE, or - for standard input.
 
     Start a line with # for a heading or with - for a list item. Orders keep the version with which they were placed.
@@ -94,16 +64,26 @@ def set_text(state: CliContext, kind: str, file: BinaryIO, *, language: str, as_
     if not text.strip():
         raise InvalidInputError("The file is empty. To remove a text, use `coopnode legal remove`.")
     result = state.execute(SetLegalText(kind, language, text))
-    output.print_published(result, f"Saved {kind} ({language}).", as_json=as_json)
+    output.print_published(result, f"Saved {kind} ({language}).")
 
 
-@legal.command("remove")
+@add_command(legal, "remove", "terms --language fr")
 @_kind_argument
 @_language_option
-@json_option
-@with_examples("coopnode legal remove terms --language fr")
-@pass_state
-def remove_text(state: CliContext, kind: str, *, language: str, as_json: bool) -> None:
+def remove_text(state: CliContext, kind: str, *, language: str) -> None:
     """Remove a text in one language."""
     result = state.execute(SetLegalText(kind, language, ""))
-    output.print_published(result, f"Removed {kind} ({language}).", as_json=as_json)
+    output.print_published(result, f"Removed {kind} ({language}).")
+
+
+def _print_texts(result: LegalTextList) -> None:
+    rows = [(text.kind, text.language, str(len(text.text)), text.digest[:12]) for text in result.texts]
+    output.print_table(
+        ("kind", "language", ">characters", "version"),
+        rows,
+        empty="You have no legal texts. Start with `coopnode legal template imprint`.",
+    )
+    output.print_publication_status(result.publication)
+
+
+add_operation(legal, ListLegalTexts, _print_texts)

@@ -15,19 +15,17 @@ from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 @json_option
 @with_examples("coopnode login", "coopnode login ben")
 @pass_state
-def login(state: CliContext, username: str, *, as_json: bool) -> None:
+def login(state: CliContext, username: str) -> None:
     """Print a one-time login link for your dashboard.
 
     The link is for USERNAME, or else for the owner, and is valid for ten minutes. It also lets a user who has lost
     their password, phone or passkey set a new one.
     """
-    if print_setup_links(state.data_dir, as_json=as_json):
+    if print_setup_links(state.data_dir):
         return
     link = state.execute(CreateLoginLink(username))
-    if as_json:
-        output.print_json(link)
-    else:
-        print_login_link(link)
+    output.exit_if_json(link)
+    print_login_link(link)
 
 
 def print_login_link(link: LoginLink) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from typing import Any
 
 import click
 import msgspec
@@ -31,15 +32,13 @@ SHORT_ID_LENGTH = 12
 @json_option
 @with_examples("coopnode coop roster")
 @pass_state
-def show_roster(state: CliContext, *, include_all: bool, as_json: bool) -> None:
+def show_roster(state: CliContext, *, include_all: bool) -> None:
     """List members with their status.
 
     The last column has the membership criteria that other members have confirmed for them with `coopnode coop attest`.
     """
     result = state.execute(GetRoster())
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     former = [entry for entry in result.members if entry.status in ("left", "expelled")]
     visible = [entry for entry in result.members if include_all or entry not in former]
     columns = ("member", "id", "status", "since", "invited by", "confirmed criteria")
@@ -68,12 +67,10 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
 @json_option
 @with_examples("coopnode coop tellers")
 @pass_state
-def show_tellers(state: CliContext, *, as_json: bool) -> None:
+def show_tellers(state: CliContext) -> None:
     """Show the tellers, who is missing, and other office holders."""
     result, liveness = state.execute(GetTellers()), state.execute(GetStatus()).liveness
-    if as_json:
-        output.print_json({**msgspec.to_builtins(result), "liveness": liveness})
-        return
+    output.exit_if_json({**msgspec.to_builtins(result), "liveness": liveness})
     missing = set() if liveness.tellers is None else {teller.member for teller in liveness.tellers.missing}
     rows = [
         (
@@ -110,12 +107,10 @@ def show_tellers(state: CliContext, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode coop applications")
 @pass_state
-def list_applications(state: CliContext, *, as_json: bool) -> None:
+def list_applications(state: CliContext) -> None:
     """List pending membership applications."""
     result = state.execute(ListApplications())
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     pending = result.applications
     rows = [
         (
@@ -150,7 +145,7 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode coop attest 'Mill Street Bakery' local --until 1y")
 @pass_state
-def attest_member(state: CliContext, member: str, criterion: str, until: str, reason: str, *, as_json: bool) -> None:
+def attest_member(state: CliContext, /, until: str, **fields: Any) -> None:
     """Confirm publicly that a member or applicant meets a CRITERION.
 
     A criterion is a standard that the co-op has adopted by vote, such as "local" or "organic". `coopnode policy` lists
@@ -158,12 +153,9 @@ def attest_member(state: CliContext, member: str, criterion: str, until: str, re
     """
     duration_ms = governance_parsing.parse_duration(until)
     until_ms = int(time.time() * 1_000) + duration_ms if duration_ms else 0
-    result = state.execute_and_broadcast(
-        AttestMember(member=member, criterion=criterion, until_ms=until_ms, reason=reason)
-    )
-    if as_json:
-        output.print_json(result)
-    elif until_ms:
+    result = state.execute_and_broadcast(AttestMember(until_ms=until_ms, **fields))
+    output.exit_if_json(result)
+    if until_ms:
         output.print_line(f"Attested for {result.name} until {output.format_time(until_ms)}: {result.question}")
     else:
         output.print_line(f"Revoked your attestation for {result.name}: {result.question}")
@@ -175,15 +167,13 @@ def attest_member(state: CliContext, member: str, criterion: str, until: str, re
 @json_option
 @with_examples("coopnode coop leave --reason 'We close the shop'")
 @pass_state
-def leave_coop(state: CliContext, reason: str, *, yes: bool, as_json: bool) -> None:
+def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
     """Leave the co-op. Rejoining requires a vote."""
     name = state.execute(GetCoop()).coop
     if not yes:
         click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
     result = state.execute_and_broadcast(LeaveCoop(reason))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(
         f"You will leave '{name}' as soon as the co-op has recorded it. Keep the node running until then."
     )
@@ -193,16 +183,14 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool, as_json: bool) -> N
 @json_option
 @with_examples("coopnode coop reactivate")
 @pass_state
-def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
+def reactivate_membership(state: CliContext) -> None:
     """Get your vote back after your membership became dormant.
 
     A member becomes dormant, and cannot vote, after not voting for a long time. A member who is dormant only because
     their node was offline is reactivated automatically when it runs again.
     """
     result = state.execute_and_broadcast(ReactivateMembership())
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line("You can vote again as soon as the co-op has recorded this, usually within seconds.")
 
 
@@ -211,7 +199,7 @@ def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode coop reconvene")
 @pass_state
-def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
+def reconvene(state: CliContext, *, yes: bool) -> None:
     """Call on the members to replace unresponsive tellers.
 
     Tellers are the members whose nodes count votes and record decisions. If too many are offline, decisions stall, and
@@ -227,9 +215,7 @@ def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
         )
     state.execute_and_broadcast(CallToReconvene())
     liveness = state.execute(GetStatus()).liveness
-    if as_json:
-        output.print_json(liveness.reconvene)
-        return
+    output.exit_if_json(liveness.reconvene)
     from coopnode.node.liveness import findings
 
     assert liveness.reconvene is not None

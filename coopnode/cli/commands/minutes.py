@@ -13,7 +13,7 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, json_option, with_examples
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.rpc_schemas import GetMinutes, VerifyMinutes
@@ -30,13 +30,7 @@ from coopnode.governance.rpc_schemas import GetMinutes, VerifyMinutes
 @with_examples("coopnode minutes --since 30d", "coopnode minutes --html minutes.html")
 @click.pass_context
 def minutes(
-    context: click.Context,
-    *,
-    since: str | None,
-    block_number: int | None,
-    limit: int | None,
-    html: Path | None,
-    as_json: bool,
+    context: click.Context, *, since: str | None, block_number: int | None, limit: int | None, html: Path | None
 ) -> None:
     """Read, print and verify the minutes.
 
@@ -50,9 +44,7 @@ def minutes(
     state: CliContext = context.obj
     since_block, since_ms = _parse_since(since if block_number is None else None)
     result = state.execute(GetMinutes(since_block=since_block, since_ms=since_ms, limit=limit, block=block_number))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     if html is not None:
         html.write_text(minutes_document.render_html(result), "utf-8")
         output.print_note(
@@ -91,17 +83,14 @@ def _parse_since(text: str | None) -> tuple[int, int]:
     return 0, int(time.time() * 1_000) - governance_parsing.parse_duration(text)
 
 
-@minutes.command()
-@json_option
-@with_examples("coopnode minutes verify")
-@pass_state
-def verify(state: CliContext, *, as_json: bool) -> None:
+@add_command(minutes, "verify")
+def verify(state: CliContext) -> None:
     """Verify all blocks, signatures and available tallies.
 
     Exits with code 1 if a fault is found.
     """
     result = state.execute(VerifyMinutes())
-    if as_json:
+    if output.wants_json():
         output.print_json(result)
     else:
         output.print_line(result.text)

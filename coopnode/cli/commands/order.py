@@ -22,7 +22,8 @@ from coopnode.cli.commands.order_actions import (
     print_action_result,
     print_order,
 )
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
@@ -51,7 +52,7 @@ for command in order_amendments.COMMANDS:
 # Viewing
 
 
-@order.command("list")
+@add_command(order, "list", "--needs-action", "--purchases --search mill")
 @click.option("--purchases", is_flag=True, help="Show purchases instead of sales.")
 @click.option("--needs-action", is_flag=True, help="Only orders that need your action.")
 @click.option(
@@ -59,18 +60,11 @@ for command in order_amendments.COMMANDS:
 )
 @click.option("--search", "query", default="", help="Search by order number, name or product.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
-@json_option
-@with_examples("coopnode order list --needs-action", "coopnode order list --purchases --search mill")
-@pass_state
-def list_orders(
-    state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, limit: int, as_json: bool
-) -> None:
+def list_orders(state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, limit: int) -> None:
     """List orders, starting with those that need your action."""
     side = "buyer" if purchases else "seller"
     response = state.execute(ListOrders(side, needs_action, status, query, limit))
-    if as_json:
-        output.print_json(response)
-        return
+    output.exit_if_json(response)
     if not response.orders:
         output.print_line("No orders need your action." if needs_action else "No orders found.")
         return
@@ -96,31 +90,13 @@ def list_orders(
         output.print_note(f"{response.total - len(rows):,} more. Raise --limit to see them.")
 
 
-@order.command("show")
-@click.argument("name", metavar="ORDER")
-@json_option
-@with_examples("coopnode order show 2027-00012")
-@pass_state
-def show_order(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Show an order with its lines, shipments and history."""
-    response = state.execute(GetOrder(name))
-    if as_json:
-        output.print_json(response)
-    else:
-        print_order(response)
-
-
-@order.command("pick-list")
+@add_command(order, "pick-list")
 @click.option("--date", type=click.DateTime(["%Y-%m-%d"]), help="Only orders for this delivery or pickup day.")
-@json_option
-@with_examples("coopnode order pick-list")
-@pass_state
-def show_pick_list(state: CliContext, *, date: datetime | None, as_json: bool) -> None:
+def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
     """Show the pick list for all accepted orders."""
     response = state.execute(GetPickList("" if date is None else str(date.date())))
-    if as_json:
-        output.print_json(response)
-    elif response.items:
+    output.exit_if_json(response)
+    if response.items:
         rows = []
         for entry in response.items:
             breakdown = ", ".join(
@@ -132,7 +108,7 @@ def show_pick_list(state: CliContext, *, date: datetime | None, as_json: bool) -
         output.print_line("Nothing to pick.")
 
 
-@order.command("export")
+@add_command(order, "export", "orders.csv --status closed", "books.csv --accounting")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
 @click.option("--purchases", is_flag=True, help="Export purchases instead of sales.")
 @click.option(
@@ -140,12 +116,7 @@ def show_pick_list(state: CliContext, *, date: datetime | None, as_json: bool) -
 )
 @click.option("--search", "query", default="", help="Search by order number, name or product.")
 @click.option("--accounting", is_flag=True, help="Export invoices and credit notes by tax rate, and payments.")
-@json_option
-@with_examples("coopnode order export orders.csv --status closed", "coopnode order export books.csv --accounting")
-@pass_state
-def export_orders(
-    state: CliContext, file: Path, *, purchases: bool, status: str, query: str, accounting: bool, as_json: bool
-) -> None:
+def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str, accounting: bool) -> None:
     """Export orders to FILE as CSV, one row per order line, or for accounting."""
     side = "buyer" if purchases else "seller"
     written = 0
@@ -156,13 +127,11 @@ def export_orders(
             written += batch.order_count
             if not batch.order_count:
                 break
-    if as_json:
-        output.print_json({"file": str(file), "orders": written})
-    else:
-        output.print_line(f"Exported {output.pluralize(written, 'order')} to {file}.")
+    output.exit_if_json({"file": str(file), "orders": written})
+    output.print_line(f"Exported {output.pluralize(written, 'order')} to {file}.")
 
 
-@order.command("document")
+@add_command(order, "document", "2027-00012 invoice --file invoice.pdf", "2027-00012 packing-slip --number 2")
 @click.argument("name", metavar="ORDER")
 @click.argument("kind", type=click.Choice(["order", "confirmation", "packing-slip", "invoice", "credit-note"]))
 @click.option("--number", default="", help="Number of the shipment, invoice or credit note. Default: the latest.")
@@ -173,14 +142,8 @@ def export_orders(
     type=click.Choice(["pdf", "peppol", "ubl", "cii"]),
     help="Default: pdf for a .pdf file, else peppol.",
 )
-@json_option
-@with_examples(
-    "coopnode order document 2027-00012 invoice --file invoice.pdf",
-    "coopnode order document 2027-00012 packing-slip --number 2",
-)
-@pass_state
 def save_document(
-    state: CliContext, name: str, kind: str, *, number: str, file: Path | None, file_format: str | None, as_json: bool
+    state: CliContext, name: str, kind: str, *, number: str, file: Path | None, file_format: str | None
 ) -> None:
     """Save an order document as PDF or XML.
 
@@ -196,22 +159,18 @@ def save_document(
     response = state.execute(ExportOrderDocument(name, kind, number, format=file_format))
     path = file or Path(response.filename)
     path.write_bytes(response.content)
-    if as_json:
-        output.print_json({"file": str(path), "number": response.number})
-    else:
-        output.print_line(f"Written to {path}.")
+    output.exit_if_json({"file": str(path), "number": response.number})
+    output.print_line(f"Written to {path}.")
 
 
 @click.command("outbox")
 @json_option
 @with_examples("coopnode outbox")
 @pass_state
-def show_outbox(state: CliContext, *, as_json: bool) -> None:
+def show_outbox(state: CliContext) -> None:
     """Show undelivered messages, which are being retried."""
     response = state.execute(ListOutbox())
-    if as_json:
-        output.print_json(response)
-        return
+    output.exit_if_json(response)
     for entry in response.messages:
         output.print_line(str(entry.description))
     if response.total > len(response.messages):
@@ -228,7 +187,13 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 # Buying
 
 
-@order.command("buy")
+@add_command(
+    order,
+    "buy",
+    "'Harbour Mill' flour-1kg=6 salt --max-total 25",
+    "coopnode order buy 4fe1a2 flour-1kg=6 --shipping parcel --address 'Lake Street 1' --postcode 6300 "
+    "--city Zug --country CH",
+)
 @click.argument("member")
 @click.argument("items", nargs=-1, required=True)
 @click.option("--max-total", help="Order immediately if the total, including shipping, is at most this amount.")
@@ -240,13 +205,6 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @click.option("--payment", "payment_method", default="", help="Payment method. Default: the seller's first.")
 @click.option("--email", default="", help="Contact email address.")
 @click.option("--phone", default="", help="Contact phone number.")
-@json_option
-@with_examples(
-    "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --max-total 25",
-    "coopnode order buy 4fe1a2 flour-1kg=6 --shipping parcel --address 'Lake Street 1' --postcode 6300 "
-    "--city Zug --country CH",
-)
-@pass_state
 def buy_items(
     state: CliContext,
     /,
@@ -257,7 +215,6 @@ def buy_items(
     currency: str | None,
     shipping_method: str,
     payment_method: str,
-    as_json: bool,
     **details: str,
 ) -> None:
     """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
@@ -289,9 +246,7 @@ def buy_items(
             payment_method,
         )
     )
-    if as_json:
-        output.print_json(response)
-        return
+    output.exit_if_json(response)
     if any(message.is_cut_off for message in response.pending_messages):
         outcome = f"This node is cut off from the co-op, so the request to {response.member_name} is queued."
     else:
@@ -299,7 +254,7 @@ def buy_items(
     output.print_line(f"{outcome} Follow it with `coopnode order show {response.id[:SHORT_ID_LENGTH]}`.")
 
 
-@order.command("place")
+@add_command(order, "place", "7c1f --shipping parcel")
 @click.argument("name", metavar="ORDER")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the first one offered.")
 @click.option("--payment", "payment_method", default="", help="Payment method. Default: the first one offered.")
@@ -307,18 +262,8 @@ def buy_items(
     "--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: as requested, or the earliest."
 )
 @click.option("--purchase-order", help="Your own order number, which the invoice will state.")
-@json_option
-@with_examples("coopnode order place 7c1f --shipping parcel")
-@pass_state
 def place_order(
-    state: CliContext,
-    name: str,
-    *,
-    shipping_method: str,
-    payment_method: str,
-    date: str,
-    purchase_order: str | None,
-    as_json: bool,
+    state: CliContext, name: str, *, shipping_method: str, payment_method: str, date: str, purchase_order: str | None
 ) -> None:
     """Accept a seller's quote and place the order."""
     quote = state.execute(GetOrder(name, "buyer")).quote
@@ -344,4 +289,7 @@ def place_order(
     if purchase_order:
         data["purchase_order_number"] = purchase_order
     view = state.execute_and_broadcast(SubmitOrderAction(name, "place_order", data, "buyer"))
-    print_action_result(view, "place_order", as_json=as_json)
+    print_action_result(view, "place_order")
+
+
+add_operation(order, GetOrder, print_order, "2027-00012")

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, F, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -24,6 +25,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     VoidInvoice,
 )
 from coopnode.sales.orders.rpc_schemas import (
+    CustomerErasure,
     EraseCustomerData,
     GetOrder,
     OrderLineView,
@@ -122,52 +124,32 @@ def _currency_option(function: F) -> F:
 # Seller actions
 
 
-@order.command("accept")
+@add_command(order, "accept", "7c1f", "7c1f --line flour-1kg=4 --text 'The rest is sold out.'")
 @_order_argument
 @_lines_option
 @_text_option
-@json_option
-@with_examples(
-    "coopnode order accept 7c1f", "coopnode order accept 7c1f --line flour-1kg=4 --text 'The rest is sold out.'"
-)
-@pass_state
-def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
+def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None) -> None:
     """Accept an order in full or in part."""
     _submit_action(
-        state,
-        name,
-        "accept",
-        SELLER,
-        {"text": text},
-        lines=_LineSelection(lines, lambda line: line.ordered),
-        as_json=as_json,
+        state, name, "accept", SELLER, {"text": text}, lines=_LineSelection(lines, lambda line: line.ordered)
     )
 
 
-@order.command("reject")
+@add_command(order, "reject", "7c1f --reason 'We are closed this week.'")
 @_order_argument
 @click.option("--reason", required=True, help="Reason shown to the buyer.")
-@json_option
-@with_examples("coopnode order reject 7c1f --reason 'We are closed this week.'")
-@pass_state
-def reject_order(state: CliContext, name: str, *, reason: str, as_json: bool) -> None:
+def reject_order(state: CliContext, name: str, *, reason: str) -> None:
     """Reject an order."""
-    _submit_action(state, name, "reject", SELLER, {"reason": reason}, as_json=as_json)
+    _submit_action(state, name, "reject", SELLER, {"reason": reason})
 
 
-@order.command("ship")
+@add_command(order, "ship", "2027-00012 --carrier DHL --tracking-number 0034043", "2027-00012 --line salt")
 @_order_argument
 @_lines_option
 @click.option("--carrier", help="Name of the carrier.")
 @click.option("--tracking-number", help="Tracking number or link, or the link to a digital product.")
 @click.option("--shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
 @_text_option
-@json_option
-@with_examples(
-    "coopnode order ship 2027-00012 --carrier DHL --tracking-number 0034043",
-    "coopnode order ship 2027-00012 --line salt",
-)
-@pass_state
 def ship_order(
     state: CliContext,
     name: str,
@@ -177,7 +159,6 @@ def ship_order(
     tracking_number: str | None,
     shipment: int | None,
     text: str | None,
-    as_json: bool,
 ) -> None:
     """Mark all or part of an order as shipped."""
     data = {
@@ -187,56 +168,28 @@ def ship_order(
         "shipment": shipment,
         "text": text,
     }
-    _submit_action(
-        state,
-        name,
-        "shipment",
-        SELLER,
-        data,
-        lines=_LineSelection(lines, lambda line: line.unfulfilled),
-        as_json=as_json,
-    )
+    _submit_action(state, name, "shipment", SELLER, data, lines=_LineSelection(lines, lambda line: line.unfulfilled))
 
 
-@order.command("ready")
+@add_command(order, "ready", "2027-00012 --location 'At the back door'")
 @_order_argument
 @_lines_option
 @click.option("--location", help="Pickup location, if not your shop.")
 @_text_option
-@json_option
-@with_examples("coopnode order ready 2027-00012 --location 'At the back door'")
-@pass_state
-def mark_ready(
-    state: CliContext, name: str, *, lines: tuple[str, ...], location: str | None, text: str | None, as_json: bool
-) -> None:
+def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], location: str | None, text: str | None) -> None:
     """Mark items as ready for pickup."""
     data = {"status": "ready", "location": location, "text": text}
-    _submit_action(
-        state,
-        name,
-        "shipment",
-        SELLER,
-        data,
-        lines=_LineSelection(lines, lambda line: line.unfulfilled),
-        as_json=as_json,
-    )
+    _submit_action(state, name, "shipment", SELLER, data, lines=_LineSelection(lines, lambda line: line.unfulfilled))
 
 
-@order.command("receive-return")
+@add_command(
+    order, "receive-return", "2027-00012", "2027-00012 --line salt=1 --no-restock", "2027-00012 --line milk:deposit=6"
+)
 @_order_argument
 @_lines_option
 @click.option("--restock/--no-restock", default=True, show_default=True, help="Put the items back into stock.")
 @_text_option
-@json_option
-@with_examples(
-    "coopnode order receive-return 2027-00012",
-    "coopnode order receive-return 2027-00012 --line salt=1 --no-restock",
-    "coopnode order receive-return 2027-00012 --line milk:deposit=6",
-)
-@pass_state
-def receive_return(
-    state: CliContext, name: str, *, lines: tuple[str, ...], restock: bool, text: str | None, as_json: bool
-) -> None:
+def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], restock: bool, text: str | None) -> None:
     """Receive returned items, or empty containers as SKU:deposit."""
     _submit_action(
         state,
@@ -245,88 +198,59 @@ def receive_return(
         SELLER,
         {"restock": restock, "text": text},
         lines=_LineSelection(lines, lambda line: line.unreturned),
-        as_json=as_json,
     )
 
 
-@order.command("confirm-payment")
+@add_command(order, "confirm-payment", "2027-00012 --amount 12.50")
 @_order_argument
 @_payment_options
 @_currency_option
-@json_option
-@with_examples("coopnode order confirm-payment 2027-00012 --amount 12.50")
-@pass_state
 def confirm_payment(
-    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None, as_json: bool
+    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None
 ) -> None:
     """Confirm the buyer's payment."""
-    _submit_action(
-        state,
-        name,
-        "confirm_payment",
-        SELLER,
-        {"method": method, "currency": currency},
-        amount=amount,
-        as_json=as_json,
-    )
+    _submit_action(state, name, "confirm_payment", SELLER, {"method": method, "currency": currency}, amount=amount)
 
 
-@order.command("refund")
+@add_command(order, "refund", "2027-00012 --amount 2.50 --method cash")
 @_order_argument
 @_payment_options
 @_currency_option
 @click.option("--keep-price", is_flag=True, help="Do not lower the price, so that the buyer owes the amount again.")
-@json_option
-@with_examples("coopnode order refund 2027-00012 --amount 2.50 --method cash")
-@pass_state
 def record_refund(
-    state: CliContext,
-    name: str,
-    *,
-    amount: str | None,
-    method: str | None,
-    currency: str | None,
-    keep_price: bool,
-    as_json: bool,
+    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None, keep_price: bool
 ) -> None:
     """Record a refund. What exceeds the refund that is due lowers the price.
 
     This does not transfer any money; for card payments, use `coopnode payment refund`.
     """
     _submit_action(
-        state,
-        name,
-        "refund",
-        SELLER,
-        {"method": method, "currency": currency},
-        keep_price=keep_price,
-        amount=amount,
-        as_json=as_json,
+        state, name, "refund", SELLER, {"method": method, "currency": currency}, keep_price=keep_price, amount=amount
     )
 
 
-@order.command("remind")
+@add_command(order, "remind", "2027-00012 --text 'Please pay by Friday.'")
 @_order_argument
 @_text_option
-@json_option
-@with_examples("coopnode order remind 2027-00012 --text 'Please pay by Friday.'")
-@pass_state
-def send_payment_reminder(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
+def send_payment_reminder(state: CliContext, name: str, *, text: str | None) -> None:
     """Remind the buyer to pay."""
-    _submit_action(state, name, "payment_reminder", SELLER, {"text": text}, as_json=as_json)
+    _submit_action(state, name, "payment_reminder", SELLER, {"text": text})
 
 
-@order.command("complete")
+@add_command(order, "complete", "2027-00012")
 @_order_argument
-@json_option
-@with_examples("coopnode order complete 2027-00012")
-@pass_state
-def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
+def complete_order(state: CliContext, name: str) -> None:
     """Complete a delivered order."""
-    _submit_action(state, name, "complete", SELLER, {}, as_json=as_json)
+    _submit_action(state, name, "complete", SELLER, {})
 
 
-@order.command("invoice")
+@add_command(
+    order,
+    "invoice",
+    "2027-00012",
+    "2027-00012 --line flour-1kg=4",
+    "2027-00012 --billing-postcode 10115 --billing-city Berlin --tax salt=7",
+)
 @_order_argument
 @_lines_option
 @_text_option
@@ -334,13 +258,6 @@ def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
 @click.option("--vat-id", default="", help="The customer's VAT ID, if the order's is missing or wrong.")
 @click.option("--tax", "rates", multiple=True, metavar="SKU=PERCENT", help="Tax rate of an item sold without one.")
 @click.option("--exempt", "reasons", multiple=True, metavar="SKU=REASON", help="Why such an item is tax-exempt.")
-@json_option
-@with_examples(
-    "coopnode order invoice 2027-00012",
-    "coopnode order invoice 2027-00012 --line flour-1kg=4",
-    "coopnode order invoice 2027-00012 --billing-postcode 10115 --billing-city Berlin --tax salt=7",
-)
-@pass_state
 def issue_invoice(
     state: CliContext,
     /,
@@ -350,7 +267,6 @@ def issue_invoice(
     text: str | None,
     rates: tuple[str, ...],
     reasons: tuple[str, ...],
-    as_json: bool,
     **details: str,
 ) -> None:
     """Issue an invoice for all or some uninvoiced items.
@@ -375,7 +291,7 @@ def issue_invoice(
             f"Run `{command}`." for command in _suggest_commands(name, state.execute(CheckInvoice(name)).gaps)
         )
         raise InvalidInputError("{first} {second}", first=error, second=commands, code=error.code) from error
-    print_action_result(view, "invoice", as_json=as_json)
+    print_action_result(view, "invoice")
 
 
 def _suggest_commands(order_name: str, gaps: InvoiceGaps) -> Iterable[str]:
@@ -389,29 +305,19 @@ def _suggest_commands(order_name: str, gaps: InvoiceGaps) -> Iterable[str]:
         yield f"coopnode order invoice {order_name} {' '.join(options)}"
 
 
-@order.command("credit")
+@add_command(order, "credit", "2027-00012", "2027-00012 --void")
 @_order_argument
 @_lines_option
 @click.option("--invoice", help="Number of the invoice to credit. Default: the matching one.")
 @click.option("--void", is_flag=True, help="Credit the whole invoice, including shipping, so it can be reissued.")
 @_text_option
-@json_option
-@with_examples("coopnode order credit 2027-00012", "coopnode order credit 2027-00012 --void")
-@pass_state
 def issue_credit_note(
-    state: CliContext,
-    name: str,
-    *,
-    lines: tuple[str, ...],
-    invoice: str | None,
-    void: bool,
-    text: str | None,
-    as_json: bool,
+    state: CliContext, name: str, *, lines: tuple[str, ...], invoice: str | None, void: bool, text: str | None
 ) -> None:
     """Issue a credit note for what was returned, canceled, discounted or repriced."""
     if void:
         view = state.execute_and_broadcast(VoidInvoice(name, invoice or "", text or ""))
-        print_action_result(view, "credit_note", as_json=as_json)
+        print_action_result(view, "credit_note")
         return
     _submit_action(
         state,
@@ -420,23 +326,19 @@ def issue_credit_note(
         SELLER,
         {"invoice": invoice, "text": text},
         lines=_LineSelection(lines, lambda line: line.returned),
-        as_json=as_json,
     )
 
 
 # Buyer actions
 
 
-@order.command("receive")
+@add_command(order, "receive", "2027-00012")
 @_order_argument
 @_lines_option
 @click.option("--shipment", type=click.IntRange(1), help="Limit to this shipment.")
 @_text_option
-@json_option
-@with_examples("coopnode order receive 2027-00012")
-@pass_state
 def mark_received(
-    state: CliContext, name: str, *, lines: tuple[str, ...], shipment: int | None, text: str | None, as_json: bool
+    state: CliContext, name: str, *, lines: tuple[str, ...], shipment: int | None, text: str | None
 ) -> None:
     """Mark items as received."""
     _submit_action(
@@ -446,106 +348,70 @@ def mark_received(
         BUYER,
         {"shipment": shipment, "text": text},
         lines=_LineSelection(lines, lambda line: line.in_transit),
-        as_json=as_json,
     )
 
 
-@order.command("return")
+@add_command(order, "return", "2027-00012 --line flour-1kg=1 --reason 'The bag is open.'")
 @_order_argument
 @_lines_option
 @click.option("--reason", required=True, help="Reason shown to the seller.")
-@json_option
-@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --reason 'The bag is open.'")
-@pass_state
-def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str, as_json: bool) -> None:
+def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str) -> None:
     """Request a return."""
     selection = _LineSelection(lines, lambda line: line.returnable, is_required=True)
-    _submit_action(state, name, "request_return", BUYER, {"reason": reason}, lines=selection, as_json=as_json)
+    _submit_action(state, name, "request_return", BUYER, {"reason": reason}, lines=selection)
 
 
-@order.command("report-payment")
+@add_command(order, "report-payment", "2027-00012 --method 'bank transfer'")
 @_order_argument
 @_payment_options
-@json_option
-@with_examples("coopnode order report-payment 2027-00012 --method 'bank transfer'")
-@pass_state
-def report_payment(state: CliContext, name: str, *, amount: str | None, method: str | None, as_json: bool) -> None:
+def report_payment(state: CliContext, name: str, *, amount: str | None, method: str | None) -> None:
     """Report a payment. This does not transfer any money."""
-    _submit_action(state, name, "report_payment", BUYER, {"method": method}, amount=amount, as_json=as_json)
+    _submit_action(state, name, "report_payment", BUYER, {"method": method}, amount=amount)
 
 
-@order.command("dispute")
+@add_command(order, "dispute", "2027-00012 'One bag is open.'")
 @_order_argument
 @click.argument("text")
-@json_option
-@with_examples("coopnode order dispute 2027-00012 'One bag is open.'")
-@pass_state
-def open_dispute(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
+def open_dispute(state: CliContext, name: str, text: str) -> None:
     """Report a problem to the seller."""
-    _submit_action(state, name, "dispute", BUYER, {"text": text}, as_json=as_json)
+    _submit_action(state, name, "dispute", BUYER, {"text": text})
 
 
-@order.command("close-dispute")
+@add_command(order, "close-dispute", "2027-00012")
 @_order_argument
 @_text_option
-@json_option
-@with_examples("coopnode order close-dispute 2027-00012")
-@pass_state
-def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
+def close_dispute(state: CliContext, name: str, *, text: str | None) -> None:
     """Close a dispute and withdraw pending returns."""
-    _submit_action(state, name, "close_dispute", BUYER, {"text": text}, as_json=as_json)
+    _submit_action(state, name, "close_dispute", BUYER, {"text": text})
 
 
 # Actions of either party
 
 
-@order.command("cancel")
+@add_command(order, "cancel", "2027-00012 --line salt --reason 'It is sold out.'")
 @_order_argument
 @_lines_option
 @click.option("--reason", help="Reason shown to the other party.")
-@json_option
-@with_examples("coopnode order cancel 2027-00012 --line salt --reason 'It is sold out.'")
-@pass_state
-def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None, as_json: bool) -> None:
+def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None) -> None:
     """Cancel items that have not shipped."""
     _submit_action(
-        state,
-        name,
-        "cancel",
-        "",
-        {"reason": reason},
-        lines=_LineSelection(lines, lambda line: line.unfulfilled),
-        as_json=as_json,
+        state, name, "cancel", "", {"reason": reason}, lines=_LineSelection(lines, lambda line: line.unfulfilled)
     )
 
 
-@order.command("comment")
+@add_command(order, "comment", "2027-00012 'Ready tomorrow at nine.'")
 @_order_argument
 @click.argument("text")
-@json_option
-@with_examples("coopnode order comment 2027-00012 'Ready tomorrow at nine.'")
-@pass_state
-def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
+def add_comment(state: CliContext, name: str, text: str) -> None:
     """Send a message to the other party."""
-    _submit_action(state, name, "comment", "", {"text": text}, as_json=as_json)
+    _submit_action(state, name, "comment", "", {"text": text})
 
 
-@order.command("erase")
-@_order_argument
-@click.option("--force", is_flag=True, help="Erase even if the order has yet to be shipped.")
-@json_option
-@with_examples("coopnode order erase 2027-00012")
-@pass_state
-def erase_customer(state: CliContext, name: str, *, force: bool, as_json: bool) -> None:
-    """Erase an order's customer details, keeping its items and invoices."""
-    response = state.execute(EraseCustomerData(name, force))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(f"Erased the name and address of order {response.order} from this node.")
-        if response.invoices_kept_until_ms:
-            day = output.format_time(response.invoices_kept_until_ms)[:10]
-            output.print_line(f"Its invoices are kept for their retention period, and will be erased on {day}.")
+def _print_customer_erasure(response: CustomerErasure) -> None:
+    output.print_line(f"Erased the name and address of order {response.order} from this node.")
+    if response.invoices_kept_until_ms:
+        day = output.format_time(response.invoices_kept_until_ms)[:10]
+        output.print_line(f"Its invoices are kept for their retention period, and will be erased on {day}.")
 
 
 # Helpers
@@ -581,7 +447,6 @@ def _submit_action(
     side: str,
     options: Mapping[str, object],
     *,
-    as_json: bool,
     lines: _LineSelection | None = None,
     amount: str | None = None,
     keep_price: bool = False,
@@ -595,7 +460,7 @@ def _submit_action(
             amount, str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
         )
     view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side, keep_price=keep_price))
-    print_action_result(view, action, as_json=as_json)
+    print_action_result(view, action)
 
 
 def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
@@ -619,11 +484,9 @@ def parse_amount_option(text: str, currency: str) -> int:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
-def print_action_result(view: OrderView, action: str, *, as_json: bool) -> None:
+def print_action_result(view: OrderView, action: str) -> None:
     """Print the order event that was just recorded and the order's new status."""
-    if as_json:
-        output.print_json(view)
-        return
+    output.exit_if_json(view)
     from coopnode.sales.orders import descriptions
 
     own_events = [event for event in view.history if event.action == action and event.side == view.side]
@@ -763,3 +626,6 @@ def _format_line(line: OrderLineView) -> tuple[object, ...]:
 
 def _format_order_label(view: OrderView) -> str:
     return f"Order {view.number or view.id[:SHORT_ID_LENGTH]}"
+
+
+add_operation(order, EraseCustomerData, _print_customer_erasure, "2027-00012")

@@ -53,7 +53,6 @@ def amend_order(
     keep_prices: bool,
     remove_discounts: bool,
     dry_run: bool,
-    as_json: bool,
     **options: str,
 ) -> None:
     """Add, substitute, reweigh or discount items of an accepted order.
@@ -75,14 +74,14 @@ def amend_order(
         reason=options["reason"],
     )
     preview = state.execute(PreviewAmendment(name, changes))
-    if not as_json:
+    if not output.wants_json():
         print_amendment(preview)
         if preview.needs_consent:
             output.print_line("This change takes effect only when the buyer accepts it.")
     if not dry_run:
         view = state.execute_and_broadcast(AmendOrder(name, changes, view.version))
-        print_action_result(view, "amend", as_json=as_json)
-    elif as_json:
+        print_action_result(view, "amend")
+    elif output.wants_json():
         output.print_json(preview)
 
 
@@ -92,15 +91,15 @@ def amend_order(
 @json_option
 @with_examples("coopnode order accept-amendment 2027-00012")
 @pass_state
-def accept_amendment(state: CliContext, name: str, *, yes: bool, as_json: bool) -> None:
+def accept_amendment(state: CliContext, name: str, *, yes: bool) -> None:
     """Accept the change that the seller has proposed."""
     amendment = _get_pending(state, name, BUYER)
-    if not as_json:
+    if not output.wants_json():
         print_amendment(amendment)
     if not yes:
         click.confirm(f"Accept the new total of {amendment.total.after.text}?", abort=True, err=True)
     view = state.execute_and_broadcast(SubmitOrderAction(name, "accept_amendment", {"amendment": amendment.id}, BUYER))
-    print_action_result(view, "accept_amendment", as_json=as_json)
+    print_action_result(view, "accept_amendment")
 
 
 @click.command("reject-amendment")
@@ -109,11 +108,11 @@ def accept_amendment(state: CliContext, name: str, *, yes: bool, as_json: bool) 
 @json_option
 @with_examples("coopnode order reject-amendment 2027-00012")
 @pass_state
-def reject_amendment(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
+def reject_amendment(state: CliContext, name: str, *, text: str | None) -> None:
     """Decline a proposed change, or withdraw your own. The order stays as it is."""
     data = {"amendment": _get_pending(state, name, "").id} | ({"text": text} if text else {})
     view = state.execute_and_broadcast(SubmitOrderAction(name, "reject_amendment", data))
-    print_action_result(view, "reject_amendment", as_json=as_json)
+    print_action_result(view, "reject_amendment")
 
 
 def _get_pending(state: CliContext, name: str, side: str) -> AmendmentSchema:

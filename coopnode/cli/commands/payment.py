@@ -10,12 +10,14 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.order_actions import parse_amount_option
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
     ListPaymentMethods,
+    PaymentMethodList,
     PaymentMethodSettings,
     RefundCardPayment,
     RemovePaymentMethod,
@@ -31,7 +33,14 @@ def payment() -> None:
     """Manage payment methods and refund card payments."""
 
 
-@payment.command("add")
+@add_command(
+    payment,
+    "add",
+    "pickup --text 'Cash or card'",
+    "invoice --days 30 --members-only",
+    "link --name PayPal --url https://paypal.me/example",
+    "stripe",
+)
 @click.argument("kind", type=click.Choice(KINDS))
 @click.option("--name", default="", help="Name shown to buyers. An existing name is replaced. Default: the kind.")
 @click.option("--days", "due_days", type=click.IntRange(0, 365), help="Days to pay before the order is overdue.")
@@ -42,15 +51,7 @@ def payment() -> None:
 @click.option("--text", default="", help="Instructions for the buyer.")
 @click.option("--currency", default="", type=CURRENCY, help="Offer the method only for orders in this currency.")
 @click.option("--members-only", is_flag=True, help="Do not offer the method to guests.")
-@json_option
-@with_examples(
-    "coopnode payment add pickup --text 'Cash or card'",
-    "coopnode payment add invoice --days 30 --members-only",
-    "coopnode payment add link --name PayPal --url https://paypal.me/example",
-    "coopnode payment add stripe",
-)
-@pass_state
-def add_payment_method(state: CliContext, /, *, as_json: bool, **settings: Any) -> None:
+def add_payment_method(state: CliContext, /, **settings: Any) -> None:
     """Offer a payment method to buyers.
 
     For stripe, the API key and the webhook's signing secret are asked for, or read from COOPNODE_STRIPE_API_KEY and
@@ -64,19 +65,22 @@ def add_payment_method(state: CliContext, /, *, as_json: bool, **settings: Any) 
             _read_secret(WEBHOOK_SECRET_VARIABLE, "Webhook signing secret (optional)"),
         )
     name = request.method.name or request.method.kind
-    output.print_published(state.execute(request), f"Saved payment method '{name}'.", as_json=as_json)
+    output.print_published(state.execute(request), f"Saved payment method '{name}'.")
 
 
-@payment.command("list")
-@json_option
-@with_examples("coopnode payment list")
-@pass_state
-def list_payment_methods(state: CliContext, *, as_json: bool) -> None:
-    """List your payment methods, and any problems with card payments."""
-    result = state.execute(ListPaymentMethods())
-    if as_json:
-        output.print_json(result)
-        return
+@add_command(payment, "refund", "2027-00012", "2027-00012 --amount 2.50")
+@click.argument("name", metavar="ORDER")
+@click.option("--amount", help="Amount. Default: what the buyer has overpaid.")
+def refund_card_payment(state: CliContext, name: str, *, amount: str | None) -> None:
+    """Pay a card payment back through Stripe."""
+    order = state.execute(GetOrder(name, "seller"))
+    amount_minor = None if amount is None else parse_amount_option(amount, order.currency)
+    refund = state.execute(RefundCardPayment(order.id, amount_minor, order.version))
+    output.exit_if_json(refund)
+    output.print_line(f"Refund of {refund.text} queued. The running node sends it to Stripe and records it.")
+
+
+def _print_payment_methods(result: PaymentMethodList) -> None:
     output.print_table(("method", "kind", ">days", "paid into", "only for"), map(_format_row, result.payment_methods))
     if result.is_default:
         output.print_note("These are the defaults. The first `coopnode payment add` replaces them.")
@@ -85,33 +89,6 @@ def list_payment_methods(state: CliContext, *, as_json: bool) -> None:
     for problem in result.problems:
         output.print_line(f"Order {problem.order}: {problem.message}")
     output.print_publication_status(result.publication)
-
-
-@payment.command("remove")
-@click.argument("name")
-@json_option
-@with_examples("coopnode payment remove PayPal")
-@pass_state
-def remove_payment_method(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Stop offering a payment method. Orders that chose it can still be paid."""
-    output.print_published(state.execute(RemovePaymentMethod(name)), f"Removed '{name}'.", as_json=as_json)
-
-
-@payment.command("refund")
-@click.argument("name", metavar="ORDER")
-@click.option("--amount", help="Amount. Default: what the buyer has overpaid.")
-@json_option
-@with_examples("coopnode payment refund 2027-00012", "coopnode payment refund 2027-00012 --amount 2.50")
-@pass_state
-def refund_card_payment(state: CliContext, name: str, *, amount: str | None, as_json: bool) -> None:
-    """Pay a card payment back through Stripe."""
-    order = state.execute(GetOrder(name, "seller"))
-    amount_minor = None if amount is None else parse_amount_option(amount, order.currency)
-    refund = state.execute(RefundCardPayment(order.id, amount_minor, order.version))
-    if as_json:
-        output.print_json(refund)
-    else:
-        output.print_line(f"Refund of {refund.text} queued. The running node sends it to Stripe and records it.")
 
 
 def _read_secret(variable: str, prompt: str) -> str:
@@ -130,3 +107,7 @@ def _format_row(method: PaymentMethodSettings) -> tuple[object, ...]:
         method.iban or method.url,
         audience,
     )
+
+
+add_operation(payment, ListPaymentMethods, _print_payment_methods)
+add_operation(payment, RemovePaymentMethod, "Removed '{name}'.", "PayPal")

@@ -19,7 +19,7 @@ BASIS_POINTS_SUFFIX = ", in basis points (0.01%)"
 @json_option
 @with_examples("coopnode policy", "coopnode policy fee --history")
 @pass_state
-def policy(state: CliContext, name: str | None, *, history: bool, include_all: bool, as_json: bool) -> None:
+def policy(state: CliContext, name: str | None, *, history: bool, include_all: bool) -> None:
     """Show the co-op's current policies and decision rules.
 
     With NAME, show that parameter's bounds, the range allowed for a single decision, and when it last changed.
@@ -27,9 +27,8 @@ def policy(state: CliContext, name: str | None, *, history: bool, include_all: b
     if history and name is None:
         raise click.UsageError("--history requires a parameter NAME: coopnode policy fee --history")
     result = state.execute(ListPolicy()) if name is None else state.execute(GetPolicyParameter(name))
-    if as_json:
-        output.print_json(result)
-    elif isinstance(result, PolicyList):
+    output.exit_if_json(result)
+    if isinstance(result, PolicyList):
         _print_policy(result, include_all=include_all)
     else:
         _print_parameter(result, history=history)

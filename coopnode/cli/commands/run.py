@@ -125,7 +125,7 @@ def _run_setup(data_dir: DataDirectory, config: NodeConfig) -> PublicListener | 
         return asyncio.run(serve_setup(builder, config, report_ready))
 
 
-def print_setup_links(data_dir: DataDirectory, *, as_json: bool = False) -> bool:
+def print_setup_links(data_dir: DataDirectory) -> bool:
     """Print the unused link to the setup wizard. Returns False, and prints nothing, if setup is not under way."""
     if data_dir.exists():
         return False
@@ -134,7 +134,7 @@ def print_setup_links(data_dir: DataDirectory, *, as_json: bool = False) -> bool
     draft = load_draft(data_dir)
     if draft is None or not draft.links:
         return False
-    if as_json:
+    if output.wants_json():
         output.print_json({"urls": draft.links})
         return True
     output.print_line("To set up your shop, open this link in a browser. It works once; do not share it.")
@@ -194,7 +194,7 @@ def _stop_on_stdin_eof() -> None:
 @json_option
 @with_examples("coopnode stop")
 @pass_state
-def stop(state: CliContext, *, as_json: bool) -> None:
+def stop(state: CliContext) -> None:
     """Stop the running node and wait for it to exit."""
     state.data_dir.check_exists()
     client = SocketRpcClient.find(state.data_dir)
@@ -202,17 +202,15 @@ def stop(state: CliContext, *, as_json: bool) -> None:
         raise NodeError("No node is running in {path}.", path=state.data_dir.path)
     client.execute(StopNode())
     wait_until_unlocked(state.data_dir)
-    if as_json:
-        output.print_json({"stopped": True})
-    else:
-        output.print_line("The node has stopped.")
+    output.exit_if_json({"stopped": True})
+    output.print_line("The node has stopped.")
 
 
 @click.command()
 @json_option
 @with_examples("coopnode restart")
 @pass_state
-def restart(state: CliContext, *, as_json: bool) -> None:
+def restart(state: CliContext) -> None:
     """Restart the node with the current version and settings.
 
     The port stays open during the restart, so requests are delayed but not refused.
@@ -225,10 +223,8 @@ def restart(state: CliContext, *, as_json: bool) -> None:
         raise NodeError("No node is running in {path}. Start it: `coopnode run`.", path=state.data_dir.path)
     config.load_config(state.data_dir.config)  # report invalid settings while the node is still running
     url = restart_node(state.data_dir, client)
-    if as_json:
-        output.print_json({"restarted": True, "url": url})
-    else:
-        output.print_line(f"The node has restarted: {url}")
+    output.exit_if_json({"restarted": True, "url": url})
+    output.print_line(f"The node has restarted: {url}")
 
 
 def restart_node(data_dir: DataDirectory, running: SocketRpcClient) -> str:

@@ -21,15 +21,13 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 @json_option
 @with_examples("coopnode search rye bread", "coopnode search --limit 5 4006381333931")
 @pass_state
-def search(state: CliContext, terms: tuple[str, ...], limit: int, offset: int, *, as_json: bool) -> None:
+def search(state: CliContext, terms: tuple[str, ...], limit: int, offset: int) -> None:
     """Search all members' catalogs.
 
     Omit TERMS to list all products.
     """
     page = state.execute(SearchListings(" ".join(terms), limit, offset))
-    if as_json:
-        output.print_json(page)
-        return
+    output.exit_if_json(page)
     if page.listings:
         print_listings(page.listings)
     output.print_line(

@@ -163,13 +163,11 @@ def remove(unit: SystemdUnit) -> None:
 @name_option
 @json_option
 @with_examples("coopnode service show")
-def show_service(unit: SystemdUnit, *, as_json: bool) -> None:
+def show_service(unit: SystemdUnit) -> None:
     """Show the service's state and unit file."""
     installed = unit.is_installed()
     state = unit.get_state() if installed else "missing"
-    if as_json:
-        output.print_json({"name": unit.name, "unit": str(unit.path), "state": state})
-        return
+    output.exit_if_json({"name": unit.name, "unit": str(unit.path), "state": state})
     if not installed:
         output.print_line(f"There is no service '{unit.name}'. Create it with `coopnode service install`.")
         return

@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY, CURRENCY
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
@@ -13,6 +14,7 @@ from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
     RemoveShippingMethod,
     SetShippingMethod,
+    ShippingMethodList,
     ShippingTermsView,
 )
 
@@ -25,7 +27,13 @@ def shipping() -> None:
     """Manage shipping methods and rates."""
 
 
-@shipping.command("set")
+@add_command(
+    shipping,
+    "set",
+    "'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
+    "parcel --fee 5.90 --free-from 60 --country DE --country AT",
+    "parcel --fee 4.50 --over 2=6.90 --over 10=12 --max-weight 31.5",
+)
 @click.argument("name")
 @click.option("--fee", required=True, help="Shipping rate per order, such as 5.90; 0 for free shipping.")
 @click.option("--free-from", help="Order value from which shipping is free.")
@@ -41,13 +49,6 @@ def shipping() -> None:
 )
 @click.option("--max-weight", "max_weight_kg", type=click.FloatRange(0.001, 10**6), help="Maximum weight in kilograms.")
 @click.option("--net", "is_net", is_flag=True, help="The rates exclude tax.")
-@json_option
-@with_examples(
-    "coopnode shipping set 'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
-    "coopnode shipping set parcel --fee 5.90 --free-from 60 --country DE --country AT",
-    "coopnode shipping set parcel --fee 4.50 --over 2=6.90 --over 10=12 --max-weight 31.5",
-)
-@pass_state
 def set_shipping_method(
     state: CliContext,
     name: str,
@@ -62,7 +63,6 @@ def set_shipping_method(
     weight_rates: tuple[str, ...],
     max_weight_kg: float | None,
     is_net: bool,
-    as_json: bool,
 ) -> None:
     """Create or replace the shipping method NAME.
 
@@ -84,37 +84,16 @@ def set_shipping_method(
         max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
         tax_included=not is_net,
     )
-    output.print_published(state.execute(request), f"Saved shipping method '{name}'.", as_json=as_json)
+    output.print_published(state.execute(request), f"Saved shipping method '{name}'.")
 
 
-@shipping.command("list")
-@json_option
-@with_examples("coopnode shipping list")
-@pass_state
-def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
-    """List your shipping methods."""
-    result = state.execute(ListShippingMethods())
-    if as_json:
-        output.print_json(result)
-        return
-    if result.shipping_methods:
-        output.print_table(
-            ("method", ">fee", ">free from", ">minimum order", "destinations", "days"),
-            map(_format_row, result.shipping_methods),
-        )
-    else:
-        output.print_line("No shipping methods yet. Add one with `coopnode shipping set`.")
+def _print_shipping_methods(result: ShippingMethodList) -> None:
+    output.print_table(
+        ("method", ">fee", ">free from", ">minimum order", "destinations", "days"),
+        map(_format_row, result.shipping_methods),
+        empty="No shipping methods yet. Add one with `coopnode shipping set`.",
+    )
     output.print_publication_status(result.publication)
-
-
-@shipping.command("remove")
-@click.argument("name")
-@json_option
-@with_examples("coopnode shipping remove parcel")
-@pass_state
-def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Remove a shipping method."""
-    output.print_published(state.execute(RemoveShippingMethod(name)), f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(method: ShippingTermsView) -> tuple[str, ...]:
@@ -149,3 +128,7 @@ def _parse_days(text: str) -> tuple[int, int]:
     if not (min_days.isdigit() and (max_days or min_days).isdigit()):
         raise InvalidInputError("'{text}' is not a valid number of days: use 2 or 1-3.", text=text)
     return int(min_days), int(max_days or min_days)
+
+
+add_operation(shipping, ListShippingMethods, _print_shipping_methods)
+add_operation(shipping, RemoveShippingMethod, "Removed '{name}'.", "parcel")

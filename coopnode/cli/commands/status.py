@@ -33,19 +33,17 @@ ORDINARY_REJECTIONS = frozenset({"address", "same_node", "timed_out"})
 @json_option
 @with_examples("coopnode status", "coopnode status --json", "coopnode status --watch")
 @pass_state
-def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
+def status(state: CliContext, *, is_live: bool) -> None:
     """Show the status of this node."""
     with state.open_client() as client:
         if is_live and not client.is_running:
             raise NodeError("The node is not running. Start it with `coopnode run`.")
         if is_live:
-            status_watch.watch_status(client, as_json=as_json)
+            status_watch.watch_status(client)
             return
         node_status = client.execute(GetStatus())
-    if as_json:
-        output.print_json(node_status)
-    else:
-        _print_status(node_status)
+    output.exit_if_json(node_status)
+    _print_status(node_status)
 
 
 def _print_status(node: NodeStatus) -> None:
@@ -128,12 +126,10 @@ def _print_restrictions(restrictions: PeerRestrictions) -> None:
 @json_option
 @with_examples("coopnode peers")
 @pass_state
-def peers(state: CliContext, *, as_json: bool) -> None:
+def peers(state: CliContext) -> None:
     """List the connected peers."""
     result = state.execute(ListPeers())
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     columns = ("peer", "member", "stores", "url", "since", ">received", ">sent")
     output.print_table(columns, [_format_peer_row(peer) for peer in result.peers])
     output.print_line(
@@ -154,29 +150,27 @@ def _format_peer_row(peer: ConnectedPeer) -> tuple[str, ...]:
 @json_option
 @with_examples("coopnode takeover")
 @pass_state
-def takeover(state: CliContext, *, as_json: bool) -> None:
+def takeover(state: CliContext) -> None:
     """Resume publishing here after two nodes used your keys.
 
     If a copy of your node runs elsewhere, such as a restored backup, both stop publishing. This command makes this node
     take over. Stop the other one first, or both will halt again.
     """
-    _print_publish_result(
-        state.execute(TakeOverPublishing()), "This node is publishing for the member again.", as_json=as_json
-    )
+    _print_publish_result(state.execute(TakeOverPublishing()), "This node is publishing for the member again.")
 
 
 @click.command()
 @json_option
 @with_examples("coopnode notify")
 @pass_state
-def notify(state: CliContext, *, as_json: bool) -> None:
+def notify(state: CliContext) -> None:
     """Send a test email."""
     report = state.execute(SendTestNotification())
-    if as_json:
+    if output.wants_json():
         output.print_json(report)
     elif not report.channels:
         output.print_line("Email is not configured. Set 'email' and 'smtp_server', and restart the node.")
-    for channel in () if as_json else report.channels:
+    for channel in () if output.wants_json() else report.channels:
         output.print_line(f"{channel.channel}: {channel.error or 'sent'}.")
     if any(channel.error for channel in report.channels):
         raise click.exceptions.Exit(1)
@@ -187,19 +181,17 @@ def notify(state: CliContext, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode publish --force")
 @pass_state
-def publish(state: CliContext, *, force: bool, as_json: bool) -> None:
+def publish(state: CliContext, *, force: bool) -> None:
     """Publish pending changes without waiting for peers.
 
     After a restore, other nodes may hold a newer version of your catalog. This node cannot detect that until enough of
     them respond.
     """
-    _print_publish_result(state.execute(ForcePublish()), "Published without waiting for more peers.", as_json=as_json)
+    _print_publish_result(state.execute(ForcePublish()), "Published without waiting for more peers.")
 
 
-def _print_publish_result(result: PublishResult, message: str, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(result)
-        return
+def _print_publish_result(result: PublishResult, message: str) -> None:
+    output.exit_if_json(result)
     if result.publication.state == "ready":
         output.print_line(message)
     output.print_publication_status(result.publication)

@@ -17,10 +17,10 @@ POLL_INTERVAL_S = 2.0
 StatusRows = list[tuple[str, str]]
 
 
-def watch_status(client: RpcClient, *, as_json: bool) -> None:
+def watch_status(client: RpcClient) -> None:
     """Poll and display the node's status until Ctrl-C. JSON output is one line per poll."""
     previous, polled_at = None, 0.0
-    with suppress(KeyboardInterrupt), _open_display(as_json=as_json) as draw:
+    with suppress(KeyboardInterrupt), _open_display() as draw:
         while True:
             status, now = client.execute(GetStatus()), time.monotonic()
             assert status.runtime is not None
@@ -79,9 +79,9 @@ def _format_age(seconds: float) -> str:
 
 
 @contextmanager
-def _open_display(*, as_json: bool) -> Iterator[Callable[[NodeStatus, StatusRows], None]]:
+def _open_display() -> Iterator[Callable[[NodeStatus, StatusRows], None]]:
     """Yield a function that renders one update: in place on a terminal, otherwise as a new line."""
-    if as_json:
+    if output.wants_json():
         yield lambda status, _: output.print_json(status, indent=None)
     elif not sys.stdout.isatty():
         yield lambda _, status_rows: output.print_line("; ".join(f"{label}: {value}" for label, value in status_rows))

@@ -8,7 +8,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.run import restart_node
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation, GetCoop
 from coopnode.node.control_client import SocketRpcClient
@@ -39,14 +39,11 @@ def successor() -> None:
     """
 
 
-@successor.command("create")
+@add_command(successor, "create", "coopnode coop successor create")
 @click.option("--name", default="", help="Name of the successor. By default, it keeps the name.")
 @click.option("--force", is_flag=True, help="Continue even if the co-op might still recover.")
 @yes_option
-@json_option
-@with_examples("coopnode coop successor create")
-@pass_state
-def create_successor(state: CliContext, *, name: str, force: bool, yes: bool, as_json: bool) -> None:
+def create_successor(state: CliContext, *, name: str, force: bool, yes: bool) -> None:
     """Leave this co-op and found its successor.
 
     The successor has the same charter and policy. Prints an invitation for the other remaining members.
@@ -62,43 +59,33 @@ def create_successor(state: CliContext, *, name: str, force: bool, yes: bool, as
         click.confirm(f"{CONSEQUENCES}\nLeave '{coop.coop}' and found its successor?", abort=True, err=True)
     result = state.execute(CreateSuccessor(name))
     _complete_move(state)
-    if not as_json:
+    if not output.wants_json():
         output.print_note(f"Founded '{result.coop}' with ID {result.coop_id}.")
         _report_admission_change(result)
     invitation = state.execute(CreateInvitation(uses=min(len(coop.members), MAX_INVITATION_USES), days=30)).invitation
-    if as_json:
-        output.print_json({"coop": result.coop, "coop_id": result.coop_id, "invitation": invitation})
-        return
+    output.exit_if_json({"coop": result.coop, "coop_id": result.coop_id, "invitation": invitation})
     output.print_note("Each remaining member runs this within 30 days, while your node is running:")
     output.print_line(f"coopnode coop successor join {invitation}")
 
 
-@successor.command("join")
+@add_command(successor, "join", "coopnode coop successor join coopnode:...")
 @click.argument("invitation")
 @yes_option
-@json_option
-@with_examples("coopnode coop successor join coopnode:...")
-@pass_state
-def join_successor(state: CliContext, invitation: str, *, yes: bool, as_json: bool) -> None:
+def join_successor(state: CliContext, invitation: str, *, yes: bool) -> None:
     """Leave this co-op for the successor in INVITATION."""
     if not yes:
         coop = state.execute(GetCoop())
         click.confirm(f"{CONSEQUENCES}\nLeave '{coop.coop}' and join its successor?", abort=True, err=True)
     result = state.execute(JoinSuccessor(invitation))
     _complete_move(state)
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"Applied to '{result.coop}', founded by {result.founder_name}, with ID {result.coop_id}.")
     output.print_line("Keep the node running. `coopnode status` shows when you have been admitted.")
 
 
-@successor.command("export")
+@add_command(successor, "export", "coopnode coop successor export old-coop")
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
-@json_option
-@with_examples("coopnode coop successor export old-coop")
-@pass_state
-def export_records(state: CliContext, directory: Path, *, as_json: bool) -> None:
+def export_records(state: CliContext, directory: Path) -> None:
     """Write the old co-op's records to DIRECTORY.
 
     These are the minutes, the treasury's journal and statements, and the signed blocks and ballots.
@@ -110,9 +97,7 @@ def export_records(state: CliContext, directory: Path, *, as_json: bool) -> None
         for path in paths:
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             (directory / path).write_bytes(client.execute(GetPredecessorFile(path)).data)
-    if as_json:
-        output.print_json({"files": [str(directory / path) for path in paths]})
-        return
+    output.exit_if_json({"files": [str(directory / path) for path in paths]})
     output.print_line(f"Wrote {output.pluralize(len(paths), 'file')}. The minutes are in:")
     for path in paths:
         if path.endswith("minutes.html"):

@@ -41,7 +41,7 @@ MAX_TRANSFER_LINES = 10
 @json_option
 @with_examples("coopnode sync", "coopnode sync --wait 30 --json")
 @pass_state
-def sync(state: CliContext, *, wait_s: float, as_json: bool) -> None:
+def sync(state: CliContext, *, wait_s: float) -> None:
     """Catch up with connected peers and wait until in sync.
 
     Exits with code 0 if the node is in sync, otherwise 1. The node also syncs automatically; use this command to watch
@@ -54,12 +54,12 @@ def sync(state: CliContext, *, wait_s: float, as_json: bool) -> None:
     if not start.peers_contacted:
         report.is_in_sync = not start.other_members
     failure = None if report.is_in_sync else _describe_failure(report, wait_s)
-    if as_json:
+    if output.wants_json():
         elapsed_s = round(time.monotonic() - started, 3)
         output.print_json({**msgspec.structs.asdict(report), "elapsed_s": elapsed_s, "error": failure})
     if failure is not None:
         raise NodeError(failure)
-    if not as_json:
+    if not output.wants_json():
         output.print_line(_describe_success(report, start.other_members))
 
 

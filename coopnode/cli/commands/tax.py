@@ -5,8 +5,9 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
-from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate
+from coopnode.cli.context import CliContext, F, add_command, with_examples
+from coopnode.cli.operations import add_operation
+from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate, TaxRateList
 
 
 @click.group("tax")
@@ -24,48 +25,33 @@ def _row_options(function: F) -> F:
     return click.option("--postcode", default="", help="Only postal codes that start with this.")(function)
 
 
-@tax.command("set")
+@add_command(tax, "set", "FR 20", "FR 5.5 --class 7", "US-NY 8.875 --postcode 100")
 @click.argument("destination")
 @click.argument("percent")
 @_row_options
-@json_option
-@with_examples(
-    "coopnode tax set FR 20", "coopnode tax set FR 5.5 --class 7", "coopnode tax set US-NY 8.875 --postcode 100"
-)
-@pass_state
-def set_tax_rate(
-    state: CliContext, destination: str, percent: str, *, postcode: str, tax_class: str, as_json: bool
-) -> None:
+def set_tax_rate(state: CliContext, destination: str, percent: str, *, postcode: str, tax_class: str) -> None:
     """Set the tax rate for goods shipped to DESTINATION, a country (FR) or a state (US-NY)."""
     result = state.execute(SetTaxRate(destination, percent, postcode, tax_class))
-    output.print_published(result, f"Saved the tax rate for {destination.upper()}.", as_json=as_json)
+    output.print_published(result, f"Saved the tax rate for {destination.upper()}.")
 
 
-@tax.command("list")
-@json_option
-@with_examples("coopnode tax list")
-@pass_state
-def list_tax_rates(state: CliContext, *, as_json: bool) -> None:
-    """List your tax rates by destination."""
-    result = state.execute(ListTaxRates())
-    if as_json:
-        output.print_json(result)
-        return
-    if result.rates:
-        rows = [(rate.destination, rate.postcode, rate.tax_class, f"{rate.percent} %") for rate in result.rates]
-        output.print_table(("destination", "postcode", "class", ">rate"), rows)
-    else:
-        output.print_line("Your products' own tax rates apply everywhere. Add others with `coopnode tax set`.")
+@add_command(tax, "remove", "FR --class 7")
+@click.argument("destination")
+@_row_options
+def remove_tax_rate(state: CliContext, destination: str, *, postcode: str, tax_class: str) -> None:
+    """Remove a tax rate."""
+    result = state.execute(RemoveTaxRate(destination, postcode, tax_class))
+    output.print_published(result, f"Removed the tax rate for {destination.upper()}.")
+
+
+def _print_tax_rates(result: TaxRateList) -> None:
+    rows = [(rate.destination, rate.postcode, rate.tax_class, f"{rate.percent} %") for rate in result.rates]
+    output.print_table(
+        ("destination", "postcode", "class", ">rate"),
+        rows,
+        empty="Your products' own tax rates apply everywhere. Add others with `coopnode tax set`.",
+    )
     output.print_publication_status(result.publication)
 
 
-@tax.command("remove")
-@click.argument("destination")
-@_row_options
-@json_option
-@with_examples("coopnode tax remove FR --class 7")
-@pass_state
-def remove_tax_rate(state: CliContext, destination: str, *, postcode: str, tax_class: str, as_json: bool) -> None:
-    """Remove a tax rate."""
-    result = state.execute(RemoveTaxRate(destination, postcode, tax_class))
-    output.print_published(result, f"Removed the tax rate for {destination.upper()}.", as_json=as_json)
+add_operation(tax, ListTaxRates, _print_tax_rates)

@@ -6,7 +6,8 @@ import click
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, pass_state, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor
 from coopnode.treasury.rpc_schemas import (
@@ -24,6 +25,7 @@ from coopnode.treasury.rpc_schemas import (
     SetNodeCost,
     SetTreasuryAccount,
     TreasuryBankAccount,
+    TreasuryReportView,
 )
 
 
@@ -33,20 +35,118 @@ def treasury() -> None:
     """View the co-op's fees, contributions and spending."""
 
 
-@treasury.command("show")
-@click.argument("period", required=False, default="")
-@json_option
-@with_examples("coopnode treasury show", "coopnode treasury show 2026-12")
-@pass_state
-def show_treasury(state: CliContext, period: str, *, as_json: bool) -> None:
-    """Show the treasury for a year (2026) or month (2026-12).
+def _format_report(amount: PriceSchema | None) -> str:
+    return "nothing" if amount is None else amount.text
 
-    PERIOD defaults to the current year.
+
+@add_command(treasury, "record", "contribution 250 --name 'Mill Street Bakery' --description 'for the market hall'")
+@click.argument(
+    "kind",
+    type=click.Choice(
+        ["fee", "fee_refund", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"]
+    ),
+)
+@click.argument("amount")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
+@click.option("--member", default="", help="Member ID of the payer or payee.")
+@click.option("--name", default="", help="Name of the payer or payee, if not a member.")
+@click.option(
+    "--period", default="", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026."
+)
+@click.option("--proposal", default="", help="ID or ID prefix of the proposal that approved the expense.")
+@click.option("--description", default="", help="What the entry is for.")
+@click.option("--date", default="", help="Date of the transaction, such as 2026-12-31. Default: today.")
+@click.option("--until", default="", help="Last day on which the donor is credited publicly, if the policy allows it.")
+@click.option("--url", default="", help="URL of the donor.")
+@click.option("--allow-excess", is_flag=True, help="Record a payment that exceeds what was approved or is due.")
+def record_entry(state: CliContext, /, *, allow_excess: bool, **fields: str) -> None:
+    """Record a journal entry (treasurer only)."""
+    response = state.execute(RecordJournalEntry(**fields, allow_excess=allow_excess))
+    output.print_published(response, f"Recorded as {response.id}, visible to all members.")
+
+
+@add_command(treasury, "set-account", "DE02120300000000202051 --name 'Valley Co-op'")
+@click.argument("iban")
+@click.option("--name", required=True, help="Account holder.")
+@click.option("--bic", default="", help="BIC, if the bank needs one.")
+def set_account(state: CliContext, iban: str, *, name: str, bic: str) -> None:
+    """Set the bank account on all statements (treasurer only)."""
+    response = state.execute(SetTreasuryAccount(TreasuryBankAccount(name, iban, bic)))
+    output.print_published(response, "Saved. The account appears on all statements.")
+
+
+@add_command(treasury, "statement", "", "2026-12 --csv > statements.csv")
+@click.argument("period", required=False, default="")
+@click.option("--member", default="", help="Member ID. Default: your own.")
+@click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
+def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool) -> None:
+    """Show your monthly statement.
+
+    PERIOD defaults to the last completed month.
     """
-    response = state.execute(GetTreasuryReport(period))
-    if as_json:
-        output.print_json(response)
+    if as_csv:
+        click.echo(state.execute(ExportStatements(period)).text, nl=False)
         return
+    response = state.execute(GetStatement(period=period, member=member))
+    output.exit_if_json(response)
+    month = (
+        f"{response.last_month // 100}-{response.last_month % 100:02}"
+        if response.first_month == response.last_month
+        else period
+    )
+    output.print_line(f"Statement for {response.member_name}, {month}")
+    if not response.is_central_billing_enabled:
+        output.print_line("Central billing is not enabled: new orders are paid individually.")
+    if not response.statements:
+        output.print_line("The statement is empty.")
+    for statement in response.statements:
+        output.print_line()
+        _print_statement(statement)
+        account = f", to {response.account.name}, {response.account.iban}" if response.account else ""
+        output.print_line(f"Statement {statement.number}, due {output.format_time(response.due_ms)[:10]}{account}")
+    for summary in response.currencies:
+        output.print_line()
+        rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
+        output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
+    for trade in response.discrepancies:
+        output.print_line(
+            f"Discrepancy: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
+            f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
+            "included."
+        )
+
+
+@add_command(treasury, "set-cost", "6.50 --description 'small server and its domain'", "0")
+@click.argument("amount")
+@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
+@click.option("--description", default="", help="What the amount covers.")
+def set_node_cost(state: CliContext, amount: str, *, currency: str, description: str) -> None:
+    """Report your node's monthly cost; 0 removes the report."""
+    response = state.execute(SetNodeCost(amount=amount, currency=currency, description=description))
+    message = "Saved. Only members can see it."
+    if not amount.strip("0., "):
+        message = "Your cost report was removed."
+    output.print_published(response, message)
+
+
+@treasury.command("export")
+@click.argument("period", required=False, default="")
+@click.option(
+    "--format",
+    "export_format",
+    type=click.Choice(["hledger", "csv"]),
+    default="hledger",
+    show_default=True,
+    help="Output format.",
+)
+@with_examples("coopnode treasury export 2026 > treasury.journal")
+@pass_state
+def export_journal(state: CliContext, period: str, *, export_format: str) -> None:
+    """Export the journal for plain-text accounting or as CSV."""
+    click.echo(state.execute(ExportJournal(format=export_format, period=period)).text, nl=False)
+
+
+def _print_treasury(response: TreasuryReportView) -> None:
     output.print_line(f"The fee is {response.fee_bp / 100:g} % of each sale.")
     if not response.currencies:
         output.print_line("No sales or journal entries in this period.")
@@ -77,10 +177,6 @@ def _print_dispute(trade: DisputedTradeView) -> None:
         output.print_line(
             f"  coopnode treasury request-proof {trade.seller} {trade.buyer} {month} --currency {trade.currency}"
         )
-
-
-def _format_report(amount: PriceSchema | None) -> str:
-    return "nothing" if amount is None else amount.text
 
 
 def _print_currency(totals: CurrencyReportView, member_count: int) -> None:
@@ -116,108 +212,6 @@ def _print_currency(totals: CurrencyReportView, member_count: int) -> None:
         output.print_line(f"Exceeds what was approved or is due: {entry.amount.text} to {entry.payee} ({entry.id})")
 
 
-@treasury.command("record")
-@click.argument(
-    "kind",
-    type=click.Choice(
-        ["fee", "fee_refund", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"]
-    ),
-)
-@click.argument("amount")
-@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
-@click.option("--member", default="", help="Member ID of the payer or payee.")
-@click.option("--name", default="", help="Name of the payer or payee, if not a member.")
-@click.option(
-    "--period", default="", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026."
-)
-@click.option("--proposal", default="", help="ID or ID prefix of the proposal that approved the expense.")
-@click.option("--description", default="", help="What the entry is for.")
-@click.option("--date", default="", help="Date of the transaction, such as 2026-12-31. Default: today.")
-@click.option("--until", default="", help="Last day on which the donor is credited publicly, if the policy allows it.")
-@click.option("--url", default="", help="URL of the donor.")
-@click.option("--allow-excess", is_flag=True, help="Record a payment that exceeds what was approved or is due.")
-@json_option
-@with_examples(
-    "coopnode treasury record contribution 250 --name 'Mill Street Bakery' --description 'for the market hall'"
-)
-@pass_state
-def record_entry(state: CliContext, /, *, as_json: bool, allow_excess: bool, **fields: str) -> None:
-    """Record a journal entry (treasurer only)."""
-    response = state.execute(RecordJournalEntry(**fields, allow_excess=allow_excess))
-    output.print_published(response, f"Recorded as {response.id}, visible to all members.", as_json=as_json)
-
-
-@treasury.command("reverse")
-@click.argument("entry")
-@click.option("--reason", required=True, help="What was wrong.")
-@json_option
-@with_examples("coopnode treasury reverse 5be1c09a --reason 'Wrong amount'")
-@pass_state
-def reverse_entry(state: CliContext, entry: str, *, reason: str, as_json: bool) -> None:
-    """Void the journal entry with the ID ENTRY (treasurer only)."""
-    response = state.execute(ReverseJournalEntry(entry, reason))
-    output.print_published(response, f"Reversed by {response.id}. Both stay visible.", as_json=as_json)
-
-
-@treasury.command("set-account")
-@click.argument("iban")
-@click.option("--name", required=True, help="Account holder.")
-@click.option("--bic", default="", help="BIC, if the bank needs one.")
-@json_option
-@with_examples("coopnode treasury set-account DE02120300000000202051 --name 'Valley Co-op'")
-@pass_state
-def set_account(state: CliContext, iban: str, *, name: str, bic: str, as_json: bool) -> None:
-    """Set the bank account on all statements (treasurer only)."""
-    response = state.execute(SetTreasuryAccount(TreasuryBankAccount(name, iban, bic)))
-    output.print_published(response, "Saved. The account appears on all statements.", as_json=as_json)
-
-
-@treasury.command("statement")
-@click.argument("period", required=False, default="")
-@click.option("--member", default="", help="Member ID. Default: your own.")
-@click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
-@json_option
-@with_examples("coopnode treasury statement", "coopnode treasury statement 2026-12 --csv > statements.csv")
-@pass_state
-def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool, as_json: bool) -> None:
-    """Show your monthly statement.
-
-    PERIOD defaults to the last completed month.
-    """
-    if as_csv:
-        click.echo(state.execute(ExportStatements(period)).text, nl=False)
-        return
-    response = state.execute(GetStatement(period=period, member=member))
-    if as_json:
-        output.print_json(response)
-        return
-    month = (
-        f"{response.last_month // 100}-{response.last_month % 100:02}"
-        if response.first_month == response.last_month
-        else period
-    )
-    output.print_line(f"Statement for {response.member_name}, {month}")
-    if not response.is_central_billing_enabled:
-        output.print_line("Central billing is not enabled: new orders are paid individually.")
-    if not response.statements:
-        output.print_line("The statement is empty.")
-    for statement in response.statements:
-        output.print_line()
-        _print_statement(statement)
-        account = f", to {response.account.name}, {response.account.iban}" if response.account else ""
-        output.print_line(f"Statement {statement.number}, due {output.format_time(response.due_ms)[:10]}{account}")
-    for summary in response.currencies:
-        output.print_line()
-        rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
-        output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
-    for trade in response.discrepancies:
-        output.print_line(
-            f"Discrepancy: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
-            f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
-            "included."
-        )
-
-
 def _print_statement(statement: DetailedStatementView) -> None:
     rows = [
         (section.kind.replace("_", " "), item.order_number, item.member_name, item.amount.text)
@@ -232,74 +226,20 @@ def _print_statement(statement: DetailedStatementView) -> None:
         output.print_line("Nothing is outstanding.")
 
 
-@treasury.command("mark-paid")
-@click.argument("member")
-@click.argument("period", required=False, default="")
-@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
-@json_option
-@with_examples("coopnode treasury mark-paid 4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12")
-@pass_state
-def mark_statement_paid(state: CliContext, member: str, period: str, *, currency: str, as_json: bool) -> None:
-    """Mark MEMBER's statement as fully paid (treasurer only)."""
-    response = state.execute(MarkStatementPaid(member=member, period=period, currency=currency))
-    output.print_published(
-        response, f"Recorded: {response.amount.text}. The entry is visible to all members.", as_json=as_json
-    )
-
-
-@treasury.command("request-proof")
-@click.argument("seller")
-@click.argument("buyer")
-@click.argument("period", required=False, default="")
-@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
-@json_option
-@with_examples(
+add_operation(treasury, GetTreasuryReport, _print_treasury, "", "2026-12")
+add_operation(
+    treasury, ReverseJournalEntry, "Reversed by {result.id}. Both stay visible.", "5be1c09a --reason 'Wrong amount'"
+)
+add_operation(
+    treasury,
+    MarkStatementPaid,
+    "Recorded: {result.amount.text}. The entry is visible to all members.",
+    "4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12",
+)
+add_operation(
+    treasury,
+    RequestProof,
+    "Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.",
     "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
-    "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12"
+    "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12",
 )
-@pass_state
-def request_proof(state: CliContext, seller: str, buyer: str, period: str, *, currency: str, as_json: bool) -> None:
-    """Ask for the signed orders behind a dispute (treasurer only).
-
-    SELLER and BUYER are member IDs. PERIOD defaults to the last completed month.
-    """
-    result = state.execute(RequestProof(seller=seller, buyer=buyer, period=period, currency=currency))
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line("Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.")
-
-
-@treasury.command("set-cost")
-@click.argument("amount")
-@click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
-@click.option("--description", default="", help="What the amount covers.")
-@json_option
-@with_examples(
-    "coopnode treasury set-cost 6.50 --description 'small server and its domain'", "coopnode treasury set-cost 0"
-)
-@pass_state
-def set_node_cost(state: CliContext, amount: str, *, currency: str, description: str, as_json: bool) -> None:
-    """Report your node's monthly cost; 0 removes the report."""
-    response = state.execute(SetNodeCost(amount=amount, currency=currency, description=description))
-    message = "Saved. Only members can see it."
-    if not amount.strip("0., "):
-        message = "Your cost report was removed."
-    output.print_published(response, message, as_json=as_json)
-
-
-@treasury.command("export")
-@click.argument("period", required=False, default="")
-@click.option(
-    "--format",
-    "export_format",
-    type=click.Choice(["hledger", "csv"]),
-    default="hledger",
-    show_default=True,
-    help="Output format.",
-)
-@with_examples("coopnode treasury export 2026 > treasury.journal")
-@pass_state
-def export_journal(state: CliContext, period: str, *, export_format: str) -> None:
-    """Export the journal for plain-text accounting or as CSV."""
-    click.echo(state.execute(ExportJournal(format=export_format, period=period)).text, nl=False)

@@ -51,7 +51,7 @@ class VerifiedClaim:
     "coopnode verify offer.coopnode --coop 9f0c2a41…",
 )
 @click.pass_context
-def verify(context: click.Context, source: str, coop: str | None, *, as_json: bool) -> None:
+def verify(context: click.Context, source: str, coop: str | None) -> None:
     """Verify a proof without trusting the node that sent it.
 
     Works for listings, orders, members, testimonials, policy values and votes. URL is the address of the page on any
@@ -84,15 +84,13 @@ def verify(context: click.Context, source: str, coop: str | None, *, as_json: bo
         ]
     if path is not None and not any(_matches_request(path, claim.fields) for claim in claims):
         raise NodeError("The node returned a proof for something other than what was requested.")
-    _print_claims(state_proof, claims, is_coop_given=coop is not None, as_json=as_json)
+    _print_claims(state_proof, claims, is_coop_given=coop is not None)
     if not all(claim.is_positive for claim in claims):
         context.exit(1)
 
 
-def _print_claims(
-    state_proof: VerifiedState, claims: list[VerifiedClaim], *, is_coop_given: bool, as_json: bool
-) -> None:
-    if as_json:
+def _print_claims(state_proof: VerifiedState, claims: list[VerifiedClaim], *, is_coop_given: bool) -> None:
+    if output.wants_json():
         serialized = [{**claim.fields, "text": claim.text, "is_positive": claim.is_positive} for claim in claims]
         source = {
             "coop": state_proof.name,

@@ -21,7 +21,8 @@ from coopnode.cli.commands.vote_output import (
 )
 from coopnode.cli.commands.vote_procedure import VOTE_COMMANDS
 from coopnode.cli.commands.vote_propose import propose
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.rpc_schemas import (
     CastBallot,
@@ -33,6 +34,7 @@ from coopnode.governance.rpc_schemas import (
     GetProposal,
     ListProposals,
     ProposalList,
+    ProposalView,
     SecondProposal,
 )
 from coopnode.governance.schemas import ProposalSchema
@@ -64,32 +66,11 @@ for command in (propose, *VOTE_COMMANDS):
     vote.add_command(command)
 
 
-@vote.command("list")
+@add_command(vote, "list", "", "--all")
 @click.option("--all", "include_all", is_flag=True, help="Include finished proposals.")
-@json_option
-@with_examples("coopnode vote list", "coopnode vote list --all")
-@pass_state
-def list_votes(state: CliContext, *, include_all: bool, as_json: bool) -> None:
+def list_votes(state: CliContext, *, include_all: bool) -> None:
     """List active proposals. A star marks those awaiting you."""
-    _print_proposals(state.execute(ListProposals()), include_finished=include_all, as_json=as_json)
-
-
-def _print_proposals(result: ProposalList, *, include_finished: bool, as_json: bool) -> None:
-    if as_json:
-        output.print_json(result)
-        return
-    awaiting_ids = {entry.id for entry in result.awaiting_ballot}
-    proposals = result.proposals
-    visible = [
-        entry
-        for entry in proposals
-        if include_finished or entry.state in ("proposed", "notice", "open", "counting", "passed")
-    ]
-    if visible:
-        output.print_table(
-            ("", "id", "title", "state", "until", ">voted"), [_format_row(entry, awaiting_ids) for entry in visible]
-        )
-    output.print_line(_format_summary(len(visible), len(proposals) - len(visible), len(awaiting_ids)))
+    _print_proposals(state.execute(ListProposals()), include_finished=include_all)
 
 
 def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...]:
@@ -128,23 +109,18 @@ def _format_summary(visible: int, finished: int, awaiting: int) -> str:
     return " ".join(parts)
 
 
-@vote.command("show")
+@add_command(vote, "show", "3f2a91c0")
 @click.argument("proposal", required=False)
-@json_option
-@with_examples("coopnode vote show 3f2a91c0")
-@pass_state
-def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None:
+def show_vote(state: CliContext, proposal: str | None) -> None:
     """Show a proposal with its tally, ballots and comments.
 
     PROPOSAL is an ID prefix. Without it, this is the same as `coopnode vote list`.
     """
     if proposal is None:
-        _print_proposals(state.execute(ListProposals()), include_finished=False, as_json=as_json)
+        _print_proposals(state.execute(ListProposals()), include_finished=False)
         return
     result = state.execute(GetProposal(proposal))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(result.title)
     output.print_line(
         f"Proposed by {result.proposer_name} on {output.format_time(result.updated_at_ms)}. ID: {result.id}"
@@ -181,35 +157,19 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         output.print_line(result.outcome.text, multiline=True)
 
 
-@vote.command("second")
-@click.argument("proposal")
-@json_option
-@with_examples("coopnode vote second 3f2a91c0")
-@pass_state
-def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
-    """Second PROPOSAL. This is not a vote in favor."""
-    result = state.execute_and_broadcast(SecondProposal(proposal))
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line(f"You have seconded '{result.title}'.")
-    output.print_line(describe_stage(result))
-
-
-@vote.command("cast")
+@add_command(
+    vote,
+    "cast",
+    "3f2a91c0 yes --reason 'More customers'",
+    "81b6e2d4 1.5%",
+    "c07d15aa 'Anna > Carl > Bert'",
+    "c07d15aa 'Anna > no'",
+    "5e90f3b1 Anna=5 Bert=2",
+)
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
 @click.option("--reason", default="", help="Your reason, visible to those who see your ballot.")
-@json_option
-@with_examples(
-    "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
-    "coopnode vote cast 81b6e2d4 1.5%",
-    "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
-    "coopnode vote cast c07d15aa 'Anna > no'",
-    "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",
-)
-@pass_state
-def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reason: str, *, as_json: bool) -> None:
+def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reason: str) -> None:
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
@@ -224,9 +184,7 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
             click.confirm(f"{secrecy.text}\nCast an open ballot?", abort=True, err=True)
     result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
     result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
     if result.is_secret:
         output.print_line("It is encrypted, and your node keeps no record of your choice. Your shell history may.")
@@ -247,7 +205,7 @@ def _is_interactive() -> bool:
     return sys.stdin is not None and sys.stdin.isatty()
 
 
-@vote.command("export")
+@add_command(vote, "export", "3f2a91c0", "3f2a91c0 --dir fee-vote")
 @click.argument("proposal")
 @click.option(
     "--dir",
@@ -255,10 +213,7 @@ def _is_interactive() -> bool:
     type=click.Path(file_okay=False, path_type=Path),
     help="Directory for the archive, created if needed. Default: vote-ID.",
 )
-@json_option
-@with_examples("coopnode vote export 3f2a91c0", "coopnode vote export 3f2a91c0 --dir fee-vote")
-@pass_state
-def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_json: bool) -> None:
+def export_vote(state: CliContext, proposal: str, directory: Path | None) -> None:
     """Export a secret vote for independent verification.
 
     Writes the key generation, encrypted ballots and decryption of PROPOSAL as a Belenios archive, which names nobody.
@@ -274,9 +229,7 @@ def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_
             directory=str(directory),
         )
     path.write_bytes(result.archive)
-    if as_json:
-        output.print_json({"path": str(path), "fingerprint": result.fingerprint})
-        return
+    output.exit_if_json({"path": str(path), "fingerprint": result.fingerprint})
     output.print_line(f"Wrote {path}. Election fingerprint: {result.fingerprint}")
     output.print_line(
         "The fingerprint identifies this vote's question and key. Every member's export has the same one."
@@ -284,49 +237,13 @@ def export_vote(state: CliContext, proposal: str, directory: Path | None, *, as_
     output.print_line(f"Verify it with: belenios-tool election verify --dir {shlex.quote(str(directory))}")
 
 
-@vote.command("comment")
-@click.argument("proposal")
-@click.argument("text")
-@json_option
-@with_examples("coopnode vote comment 3f2a91c0 'Who would open the shop?'")
-@pass_state
-def add_comment(state: CliContext, proposal: str, text: str, *, as_json: bool) -> None:
-    """Post a comment on PROPOSAL, visible to all members."""
-    result = state.execute_and_broadcast(CommentOnProposal(proposal, text))
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line(f"Posted comment {len(result.comments)} on '{result.title}'.")
-
-
-@vote.command("conclude")
-@click.argument("proposal")
-@click.argument("text")
-@json_option
-@with_examples("coopnode vote conclude 3f2a91c0 'We open on Mondays from May on; Anna has the key.'")
-@pass_state
-def publish_outcome(state: CliContext, proposal: str, text: str, *, as_json: bool) -> None:
-    """Publish the outcome of your PROPOSAL as TEXT.
-
-    Run the command again to correct it.
-    """
-    result = state.execute_and_broadcast(ConcludeProposal(proposal, text))
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line(f"Published the outcome of '{result.title}'.")
-
-
-@vote.command()
+@add_command(vote, "remind", "", "--ics votes.ics")
 @click.option(
     "--ics",
     type=click.Path(dir_okay=False, allow_dash=True),
     help="Write all dates to a calendar file; - for standard output.",
 )
-@json_option
-@with_examples("coopnode vote remind", "coopnode vote remind --ics votes.ics")
-@pass_state
-def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
+def remind(state: CliContext, ics: str | None) -> None:
     """List the polls awaiting your ballot.
 
     Exits with code 1 if there are any. Otherwise exits with 0 and prints nothing in a pipe, so cron only sends an email
@@ -336,7 +253,7 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
         _write_calendar(state, ics)
         return
     awaiting = state.execute(ListProposals()).awaiting_ballot
-    if as_json:
+    if output.wants_json():
         output.print_json({"awaiting_ballot": awaiting})
     elif awaiting:
         for entry in awaiting:
@@ -350,6 +267,31 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
         raise click.exceptions.Exit(1)
 
 
+def _print_proposals(result: ProposalList, *, include_finished: bool) -> None:
+    output.exit_if_json(result)
+    awaiting_ids = {entry.id for entry in result.awaiting_ballot}
+    proposals = result.proposals
+    visible = [
+        entry
+        for entry in proposals
+        if include_finished or entry.state in ("proposed", "notice", "open", "counting", "passed")
+    ]
+    if visible:
+        output.print_table(
+            ("", "id", "title", "state", "until", ">voted"), [_format_row(entry, awaiting_ids) for entry in visible]
+        )
+    output.print_line(_format_summary(len(visible), len(proposals) - len(visible), len(awaiting_ids)))
+
+
+def _print_seconded(result: ProposalView) -> None:
+    output.print_line(f"You have seconded '{result.title}'.")
+    output.print_line(describe_stage(result))
+
+
+def _print_commented(result: ProposalView) -> None:
+    output.print_line(f"Posted comment {len(result.comments)} on '{result.title}'.")
+
+
 def _write_calendar(state: CliContext, path: str) -> None:
     result = state.execute(ExportVoteCalendar())
     if path == "-":
@@ -359,3 +301,14 @@ def _write_calendar(state: CliContext, path: str) -> None:
     output.print_note(
         f"Wrote the dates of {output.pluralize(result.event_count, 'vote')} to {path}. Open it with your calendar app."
     )
+
+
+add_operation(vote, SecondProposal, _print_seconded, "3f2a91c0", broadcast=True)
+add_operation(vote, CommentOnProposal, _print_commented, "3f2a91c0 'Who would open the shop?'", broadcast=True)
+add_operation(
+    vote,
+    ConcludeProposal,
+    "Published the outcome of '{result.title}'.",
+    "3f2a91c0 'We open on Mondays from May on; Anna has the key.'",
+    broadcast=True,
+)

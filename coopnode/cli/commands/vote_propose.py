@@ -191,7 +191,6 @@ def propose(
     secret: bool | None,
     hidden: bool,
     review: str | None,
-    as_json: bool,
     **effect_options: Any,
 ) -> None:
     """Submit the proposal TITLE to the members.
@@ -217,9 +216,7 @@ def propose(
         review_ms=0 if review is None else int(time.time() * 1000) + governance_parsing.parse_duration(review),
     )
     result = state.execute_and_broadcast(request)
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"Proposed: {result.title}")
     print_effect(result)
     if isinstance(effect, RekeyEffect):

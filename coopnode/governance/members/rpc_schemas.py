@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
 from msgspec import Struct
 
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.schemas import MembershipSchema, TellersResponse
@@ -104,13 +105,13 @@ class JoinResult(Struct):
 
 
 class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):
-    """Fetch and verify a co-op's blocks, then apply for membership."""
+    """Join a co-op using an INVITATION from a member."""
 
     permission = Permission.GOVERNANCE_VOTE
     is_long_running = True
 
     invitation: str
-    associate: bool = False
+    associate: Annotated[bool, Option("Join as a non-voting associate.")] = False
     """Whether to apply without voting rights."""
 
 
@@ -126,7 +127,7 @@ class CoopView(Struct):
 
 
 class GetCoop(RpcRequest[CoopView], tag="coop.show"):
-    """Return the co-op's identity, policy and members."""
+    """Show the members and the sync state of their catalogs."""
 
     permission = Permission.GOVERNANCE_READ
 
@@ -266,7 +267,7 @@ class KeyStatus(Struct):
 
 
 class GetKey(RpcRequest[KeyStatus], tag="key.show"):
-    """Return whether the co-op accepts this node's key."""
+    """Show whether the co-op accepts this node's key."""
 
     permission = Permission.SECURITY_WRITE
 

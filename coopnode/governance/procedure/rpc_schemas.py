@@ -85,7 +85,7 @@ class ProxyOverview(Struct):
 
 
 class GetProxies(RpcRequest[ProxyOverview], tag="proxy.show"):
-    """Return the proxies that this member has given or holds."""
+    """Show the proxies that you have given or hold."""
 
     permission = Permission.GOVERNANCE_READ
 
@@ -99,6 +99,6 @@ class GiveProxy(RpcRequest[ProxyOverview], tag="proxy.give"):
 
 
 class RevokeProxy(RpcRequest[ProxyOverview], tag="proxy.revoke"):
-    """Revoke this member's proxy, also for the polls that are open now."""
+    """Revoke your proxy, also for the polls that are open now."""
 
     permission = Permission.GOVERNANCE_VOTE

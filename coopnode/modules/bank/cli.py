@@ -7,7 +7,8 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
 from coopnode.modules.bank.rpc_schemas import (
@@ -33,7 +34,7 @@ def bank() -> None:
     """Match bank statements with orders, and create transfer files."""
 
 
-@bank.command("import")
+@add_command(bank, "import", "statement.xml", "export.csv --column date=1 --column amount=Total --date-format dmy")
 @click.argument("file", type=click.Path(path_type=Path, exists=True, dir_okay=False))
 @click.option(
     "--column",
@@ -53,12 +54,6 @@ def bank() -> None:
 @click.option(
     "--ignore-balances", is_flag=True, help="Import even if the entries do not add up to the closing balance."
 )
-@json_option
-@with_examples(
-    "coopnode bank import statement.xml",
-    "coopnode bank import export.csv --column date=1 --column amount=Total --date-format dmy",
-)
-@pass_state
 def import_statement(
     state: CliContext,
     file: Path,
@@ -68,7 +63,6 @@ def import_statement(
     date_format: str | None,
     currency: str,
     ignore_balances: bool,
-    as_json: bool,
 ) -> None:
     """Record the payments in a camt.053, MT940 or CSV statement.
 
@@ -94,7 +88,7 @@ def import_statement(
             while report.has_queued:
                 report.add(client.execute(RecordBankTransactions()))
     except CsvLayoutError as error:
-        if not as_json:
+        if not output.wants_json():
             for number, example in enumerate(error.examples, 1):
                 fields = ", ".join(name for name, column in error.columns.items() if column == number)
                 output.print_note(f"Column {number}: {example}" + (f" (read as {fields})" if fields else ""))
@@ -103,13 +97,11 @@ def import_statement(
         if error.code != UNBALANCED_STATEMENT:
             raise
         raise NodeError(f"{error} To import it anyway, add --ignore-balances.", code=error.code) from error
-    if as_json:
-        output.print_json(report)
-    else:
-        _print_report(report)
+    output.exit_if_json(report)
+    _print_report(report)
 
 
-@bank.command("list")
+@add_command(bank, "list", "", "--status matched")
 @click.option(
     "--status",
     type=click.Choice([status.value for status in TransactionStatus]),
@@ -118,15 +110,10 @@ def import_statement(
     help="Which transactions to list.",
 )
 @click.option("--page", type=click.IntRange(1, 10**6), default=1, help=f"Page of {PAGE_SIZE} transactions.")
-@json_option
-@with_examples("coopnode bank list", "coopnode bank list --status matched")
-@pass_state
-def list_transactions(state: CliContext, *, status: str, page: int, as_json: bool) -> None:
+def list_transactions(state: CliContext, *, status: str, page: int) -> None:
     """List the transactions that need your decision, with likely orders."""
     result = state.execute(ListBankTransactions(TransactionStatus(status), (page - 1) * PAGE_SIZE))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     for transaction in result.transactions:
         _print_transaction(transaction)
     if not result.transactions:
@@ -135,39 +122,7 @@ def list_transactions(state: CliContext, *, status: str, page: int, as_json: boo
         output.print_note(f"There are {result.counts[status]:,} in total. Add --page {page + 1} for more.")
 
 
-@bank.command("assign")
-@click.argument("transaction")
-@click.argument("order")
-@click.option("--amount", default="", help="The part that belongs to this order. Default: all that is left.")
-@json_option
-@with_examples("coopnode bank assign 3f2a91c07d 2027-00012", "coopnode bank assign 3f2a91c07d 2027-00013 --amount 9.50")
-@pass_state
-def assign_transaction(state: CliContext, transaction: str, order: str, *, amount: str, as_json: bool) -> None:
-    """Record a transaction on an order."""
-    _print_result(state.execute_and_broadcast(AssignBankTransaction(transaction, order, amount)), as_json=as_json)
-
-
-@bank.command("ignore")
-@click.argument("transaction")
-@json_option
-@with_examples("coopnode bank ignore 3f2a91c07d")
-@pass_state
-def ignore_transaction(state: CliContext, transaction: str, *, as_json: bool) -> None:
-    """Set aside a transaction that belongs to no order."""
-    _print_result(state.execute(IgnoreBankTransaction(transaction)), as_json=as_json)
-
-
-@bank.command("reopen")
-@click.argument("transaction")
-@json_option
-@with_examples("coopnode bank reopen 3f2a91c07d")
-@pass_state
-def reopen_transaction(state: CliContext, transaction: str, *, as_json: bool) -> None:
-    """Take a transaction off its orders and review it again."""
-    _print_result(state.execute_and_broadcast(ReopenBankTransaction(transaction)), as_json=as_json)
-
-
-@bank.command("pay")
+@add_command(bank, "pay", "transfers.xml", "transfers.xml 2027-00012 --cart")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("orders", nargs=-1)
 @click.option("--cart", is_flag=True, help="Include the orders that were checked out together with these.")
@@ -175,9 +130,6 @@ def reopen_transaction(state: CliContext, transaction: str, *, as_json: bool) ->
 @click.option("--bic", default="", help="BIC of that account.")
 @click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
 @click.option("--date", default="", help="When the bank should pay, such as 2027-01-15. Default: today.")
-@json_option
-@with_examples("coopnode bank pay transfers.xml", "coopnode bank pay transfers.xml 2027-00012 --cart")
-@pass_state
 def export_transfers(
     state: CliContext,
     file: Path,
@@ -188,7 +140,6 @@ def export_transfers(
     bic: str,
     account_holder: str,
     date: str,
-    as_json: bool,
 ) -> None:
     """Write a pain.001 file that pays your purchases.
 
@@ -196,9 +147,7 @@ def export_transfers(
     """
     result = state.execute(ExportTransfers(list(orders), cart, account_holder, iban, bic, date))
     file.write_text(result.xml, "utf-8")
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     rows = [(transfer.order, transfer.name, transfer.iban, transfer.amount.text) for transfer in result.transfers]
     output.print_table(("order", "to", "IBAN", ">amount"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'transfer')} written to {file}. Upload it to your bank.")
@@ -224,11 +173,8 @@ def _print_report(report: BankImportReport) -> None:
         output.print_line(_describe_allocation(allocation))
 
 
-def _print_result(transaction: BankTransactionView, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(transaction)
-    else:
-        _print_transaction(transaction)
+def _print_result(transaction: BankTransactionView) -> None:
+    _print_transaction(transaction)
 
 
 def _print_transaction(transaction: BankTransactionView) -> None:
@@ -247,3 +193,15 @@ def _print_transaction(transaction: BankTransactionView) -> None:
 
 def _describe_allocation(allocation: AllocationView) -> str:
     return f"Order {allocation.number}, {allocation.amount.text}: {allocation.description}"
+
+
+add_operation(
+    bank,
+    AssignBankTransaction,
+    _print_result,
+    "3f2a91c07d 2027-00012",
+    "3f2a91c07d 2027-00013 --amount 9.50",
+    broadcast=True,
+)
+add_operation(bank, IgnoreBankTransaction, _print_result, "3f2a91c07d")
+add_operation(bank, ReopenBankTransaction, _print_result, "3f2a91c07d", broadcast=True)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Annotated
 
 from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.bank.models import BankStatement
@@ -141,26 +143,26 @@ class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
 
 
 class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
-    """Record a transaction under review on a sale: a credit as a payment, a debit as a refund or a reversal."""
+    """Record a transaction on an order."""
 
     permission = Permission.PAYMENTS_WRITE
     transaction: str
     order: str
-    amount: str = ""
+    amount: Annotated[str, Option("The part that belongs to this order. Default: all that is left.")] = ""
     """The part to record, without a sign. By default, all that is left."""
     expected_minor: int | None = None
     """The unallocated amount shown to the user. If it has changed since, nothing is recorded."""
 
 
 class IgnoreBankTransaction(RpcRequest[BankTransactionView], tag="bank.ignore"):
-    """Decide that the rest of a transaction under review does not belong to any order."""
+    """Set aside a transaction that belongs to no order."""
 
     permission = Permission.PAYMENTS_WRITE
     transaction: str
 
 
 class ReopenBankTransaction(RpcRequest[BankTransactionView], tag="bank.reopen"):
-    """Take a transaction off its orders and return it to review."""
+    """Take a transaction off its orders and review it again."""
 
     permission = Permission.PAYMENTS_WRITE
     transaction: str

@@ -5,18 +5,22 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
+from typing import Any
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.inventory_import import print_differences
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
 from coopnode.modules.feeds.rpc_schemas import (
     AcceptFeedChanges,
     AddFeed,
+    FeedList,
     FeedView,
+    FeedWebhook,
     GetFeedLog,
     GetFeedWebhook,
     ListFeeds,
@@ -45,7 +49,7 @@ def feed() -> None:
     """Sync your products from a file, URL or web shop."""
 
 
-@feed.command("add")
+@add_command(feed, "add", "till /srv/till/stock.csv --missing sold-out", "shop https://shop.example --kind woocommerce")
 @click.argument("name")
 @click.argument("source")
 @click.option(
@@ -70,27 +74,7 @@ def feed() -> None:
     "--credentials", "prompt_credentials", is_flag=True, help="Prompt for credentials. Always on for web shops."
 )
 @click.option("--replace", is_flag=True, help="Replace an existing feed.")
-@json_option
-@with_examples(
-    "coopnode feed add till /srv/till/stock.csv --missing sold-out",
-    "coopnode feed add shop https://shop.example --kind woocommerce",
-)
-@pass_state
-def add_feed(
-    state: CliContext,
-    name: str,
-    source: str,
-    *,
-    kind: str,
-    interval_s: int | None,
-    missing_policy: str,
-    format_name: str,
-    currency: str,
-    database: str,
-    prompt_credentials: bool,
-    replace: bool,
-    as_json: bool,
-) -> None:
+def add_feed(state: CliContext, name: str, source: str, *, kind: str, prompt_credentials: bool, **fields: Any) -> None:
     """Add the feed NAME, which reads from SOURCE.
 
     SOURCE is a file, directory, URL or web shop. Credentials are prompted for or read from COOPNODE_FEED_CREDENTIALS,
@@ -101,18 +85,11 @@ def add_feed(
             name,
             source if source.startswith(("http://", "https://")) else str(Path(source).absolute()),
             kind=kind,
-            interval_s=interval_s,
-            missing_policy=missing_policy,
-            format_name=format_name,
-            currency=currency,
-            database=database,
             secret=_read_credentials(prompt=prompt_credentials or kind in _SHOP_KINDS),
-            replace=replace,
+            **fields,
         )
     )
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"Added feed {name} for {result.source}. Preview it with `coopnode feed run {name} --dry-run`.")
 
 
@@ -128,33 +105,12 @@ def _read_credentials(*, prompt: bool) -> str:
     return str(click.prompt("Credentials (key:secret, or a token)", hide_input=True, err=True))
 
 
-@feed.command("list")
-@json_option
-@with_examples("coopnode feed list")
-@pass_state
-def list_feeds(state: CliContext, *, as_json: bool) -> None:
-    """List your feeds and their status."""
-    result = state.execute(ListFeeds())
-    if as_json:
-        output.print_json(result)
-        return
-    rows = [(view.name, view.kind, f"{view.listing_count:,}", _format_status(view)) for view in result.feeds]
-    if rows:
-        output.print_table(("feed", "kind", ">products", "status"), rows)
-    output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
-
-
-@feed.command("show")
+@add_command(feed, "show", "till")
 @click.argument("name")
-@json_option
-@with_examples("coopnode feed show till")
-@pass_state
-def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
+def show_feed(state: CliContext, name: str) -> None:
     """Show a feed's settings and status, without credentials."""
     result = state.execute(GetFeedLog(name, limit=1))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"{name}: {result.kind}, {result.source}")
     output.print_line(f"Polled every {result.interval_s} s; missing products: {result.missing_policy}")
     output.print_line(f"Credentials: {'encrypted' if result.has_credentials else 'none'}")
@@ -163,74 +119,53 @@ def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
     )
 
 
-@feed.command("run")
+@add_command(feed, "run", "till --dry-run", "till")
 @click.argument("name")
 @click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
-@json_option
-@with_examples("coopnode feed run till --dry-run", "coopnode feed run till")
-@pass_state
-def run_feed(state: CliContext, name: str, *, dry_run: bool, as_json: bool) -> None:
+def run_feed(state: CliContext, name: str, *, dry_run: bool) -> None:
     """Run a feed now and publish the changes."""
     with output.show_progress("reading", None):
         result = state.execute(RunFeed(name, dry_run=dry_run))
-    _print_run(name, result, as_json=as_json)
+    _print_run(name, result)
 
 
-@feed.command("accept")
+@add_command(feed, "accept", "till")
 @click.argument("name")
-@json_option
-@with_examples("coopnode feed accept till")
-@pass_state
-def accept_feed_changes(state: CliContext, name: str, *, as_json: bool) -> None:
+def accept_feed_changes(state: CliContext, name: str) -> None:
     """Confirm the changes that stopped a feed, and resume it."""
     with output.show_progress("reading", None):
         result = state.execute(AcceptFeedChanges(name))
-    _print_run(name, result, as_json=as_json)
+    _print_run(name, result)
 
 
-@feed.command("pause")
+@add_command(feed, "pause", "till", "till --resume")
 @click.argument("name")
 @click.option("--resume", is_flag=True, help="Resume the feed.")
-@json_option
-@with_examples("coopnode feed pause till", "coopnode feed pause till --resume")
-@pass_state
-def pause_feed(state: CliContext, name: str, *, resume: bool, as_json: bool) -> None:
+def pause_feed(state: CliContext, name: str, *, resume: bool) -> None:
     """Pause a feed. `feed run` still works."""
     result = state.execute(PauseFeed(name, paused=not resume))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"{'Resumed' if resume else 'Paused'} the feed {name}.")
 
 
-@feed.command("remove")
+@add_command(feed, "remove", "till")
 @click.argument("name")
-@json_option
-@with_examples("coopnode feed remove till")
-@pass_state
-def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
+def remove_feed(state: CliContext, name: str) -> None:
     """Remove a feed and its credentials, keeping its products."""
     result = state.execute(RemoveFeed(name))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(
         f"Removed feed {name}. Its {output.pluralize(result.listing_count, 'product')} remain in your inventory."
     )
 
 
-@feed.command("log")
+@add_command(feed, "log", "till")
 @click.argument("name")
 @click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 200), help="Number of runs to show.")
-@json_option
-@with_examples("coopnode feed log till")
-@pass_state
-def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) -> None:
+def show_feed_log(state: CliContext, name: str, *, limit: int) -> None:
     """Show recent runs, errors and sales reported to the shop."""
     result = state.execute(GetFeedLog(name, limit))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     rows = [
         (
             output.format_time(run.started_at_ms),
@@ -262,24 +197,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
     output.print_line(f"{output.pluralize(len(rows), 'run')}.")
 
 
-@feed.command("webhook")
-@click.argument("name")
-@json_option
-@with_examples("coopnode feed webhook shop")
-@pass_state
-def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Show the webhook URL that triggers an immediate run."""
-    result = state.execute(GetFeedWebhook(name))
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line(f"URL: {result.url}")
-    if result.secret is not None:
-        output.print_line(f"Secret: {result.secret}")
-    output.print_note("Anyone with this URL can trigger a run of the feed, but nothing else.")
-
-
-@feed.command("report-sale")
+@add_command(feed, "report-sale", "shop RYE-1KG 2", "shop RYE-1KG 2 --reference receipt-4711")
 @click.argument("name")
 @click.argument("sku")
 @click.argument("quantity", type=click.IntRange(1, 1_000_000))
@@ -287,22 +205,13 @@ def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
 @click.option(
     "--reference", default="", help="Unique reference, such as a receipt number, so that the sale counts only once."
 )
-@json_option
-@with_examples(
-    "coopnode feed report-sale shop RYE-1KG 2", "coopnode feed report-sale shop RYE-1KG 2 --reference receipt-4711"
-)
-@pass_state
-def report_sale(
-    state: CliContext, name: str, sku: str, quantity: int, *, location: str, reference: str, as_json: bool
-) -> None:
+def report_sale(state: CliContext, name: str, sku: str, quantity: int, *, location: str, reference: str) -> None:
     """Deduct QUANTITY of SKU, sold elsewhere, from your web shop.
 
     If the shop is unreachable, the node retries later.
     """
     sale = state.execute(ReportFeedSale(name, sku, quantity, location, reference))
-    if as_json:
-        output.print_json(sale)
-        return
+    output.exit_if_json(sale)
     if sale.status == "abandoned":
         raise NodeError("{reason}", reason=sale.error_message)
     if sale.status == "pending":
@@ -315,8 +224,22 @@ def report_sale(
         output.print_note(str(sale.error_message))
 
 
-def _print_run(name: str, run: FeedRunResult, *, as_json: bool) -> None:
-    if as_json:
+def _print_feeds(result: FeedList) -> None:
+    rows = [(view.name, view.kind, f"{view.listing_count:,}", _format_status(view)) for view in result.feeds]
+    if rows:
+        output.print_table(("feed", "kind", ">products", "status"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
+
+
+def _print_webhook(result: FeedWebhook) -> None:
+    output.print_line(f"URL: {result.url}")
+    if result.secret is not None:
+        output.print_line(f"Secret: {result.secret}")
+    output.print_note("Anyone with this URL can trigger a run of the feed, but nothing else.")
+
+
+def _print_run(name: str, run: FeedRunResult) -> None:
+    if output.wants_json():
         output.print_json(run)
     else:
         print_differences(run.differences)
@@ -356,3 +279,7 @@ def _format_status(view: FeedView) -> str:
     if view.is_degraded:
         return f"degraded: {view.error_message} See `coopnode feed log {view.name}`."
     return "up to date" if view.last_run else "not run yet"
+
+
+add_operation(feed, ListFeeds, _print_feeds)
+add_operation(feed, GetFeedWebhook, _print_webhook, "shop")

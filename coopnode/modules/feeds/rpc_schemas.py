@@ -82,7 +82,7 @@ class AddFeed(RpcRequest[FeedView], tag="feed.add"):
 
 
 class ListFeeds(RpcRequest[FeedList], tag="feed.list"):
-    """List the feeds and their status."""
+    """List your feeds and their status."""
 
     permission = Permission.PRODUCTS_WRITE
 
@@ -96,7 +96,7 @@ class GetFeedLog(RpcRequest[FeedLog], tag="feed.log"):
 
 
 class GetFeedWebhook(RpcRequest[FeedWebhook], tag="feed.webhook"):
-    """Get a feed's webhook URL and signing secret."""
+    """Show the webhook URL that triggers an immediate run."""
 
     permission = Permission.PRODUCTS_WRITE
     name: str

@@ -7,11 +7,13 @@ numbers are the guests that it hosts.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Annotated
 
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import TestimonialSchema
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.goal_rooms.schemas import RoomActionResponse, RoomResponse
@@ -47,7 +49,7 @@ class RoomList(Struct):
 
 
 class ListRooms(RpcRequest[RoomList], tag="room.list"):
-    """List the member's rooms."""
+    """List your rooms, most recently updated first."""
 
     permission = Permission.PURCHASING_READ
 
@@ -134,7 +136,7 @@ class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
 
 
 class RemoveRoom(RpcRequest[RoomReference], tag="room.remove"):
-    """Delete this node's copy of a room that was closed or left."""
+    """Delete your copy of a ROOM that is closed or that you left."""
 
     permission = Permission.PURCHASING_WRITE
     room: str
@@ -174,10 +176,10 @@ class CalendarUrl(Struct):
 
 
 class GetCalendarUrl(RpcRequest[CalendarUrl], tag="room.calendar"):
-    """Get the member's calendar URL, creating it if necessary."""
+    """Print your private calendar URL for votes and due dates. Anyone with the URL can read the calendar."""
 
     permission = Permission.PURCHASING_WRITE
-    reset: bool = False
+    reset: Annotated[bool, Option("Generate a new URL and invalidate the old one.")] = False
     """Whether to replace the URL, which revokes the old one."""
 
 
@@ -205,7 +207,7 @@ class HostedGuestList(Struct):
 
 
 class ListRoomGuests(RpcRequest[HostedGuestList], tag="room.guest.list"):
-    """List the goal room guests that this node hosts, even in rooms that this member is not part of."""
+    """List the guests that your node hosts in any room."""
 
     permission = Permission.PURCHASING_READ
 
@@ -228,7 +230,10 @@ class ResetGuestLink(RpcRequest[GuestLink], tag="room.guest.reset_link"):
 
 
 class EraseRoomGuest(RpcRequest[ErasedGuestData], tag="room.guest.erase"):
-    """Erase a guest's link and email address, and on all nodes the room itself if the guest opened it."""
+    """Erase GUEST's link and email address.
+
+    If the guest is ROOM's buyer, the room is deleted for all participants.
+    """
 
     permission = Permission.PURCHASING_WRITE
     room: str
@@ -288,7 +293,7 @@ class RfqResponseList(Struct):
 
 
 class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
-    """List the RFQ responses that this member has received and sent."""
+    """List the responses you have received and sent."""
 
     permission = Permission.PURCHASING_READ
 
@@ -367,7 +372,10 @@ class HiddenTestimonial(PublishResult):
 
 
 class HideTestimonial(RpcRequest[HiddenTestimonial], tag="testimonial.hide"):
-    """Unpublish a testimonial by `key` prefix. It remains in its room."""
+    """Hide a testimonial. KEY is a key from `list`.
+
+    You can publish it again as long as you have its room.
+    """
 
     permission = Permission.SETTINGS_WRITE
     key: str

@@ -7,12 +7,14 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.modules.group_buys.rpc_schemas import (
     CancelGroupBuy,
     CloseGroupBuy,
     CreateGroupBuy,
     GetGroupBuy,
+    GroupBuyList,
     GroupBuyProductDraft,
     GroupBuyView,
     JoinGroupBuy,
@@ -27,7 +29,12 @@ def group_buy() -> None:
     """Split a bulk purchase with other members (group buy)."""
 
 
-@group_buy.command("add")
+@add_command(
+    group_buy,
+    "add",
+    "'Anna Mill' oil --title 'Olive oil, bottle' --pieces-per-unit 12 --claim 4",
+    "'Anna Mill' oil=12 flour=10 salt --title 'Spring order'",
+)
 @click.argument("member")
 @click.argument("products", nargs=-1, required=True, metavar="SKU[=PIECES]...")
 @click.option("--title", default="", help="Name of the group buy and, if it has one product, of a single piece.")
@@ -43,15 +50,7 @@ def group_buy() -> None:
 @click.option("--max-price", "max_piece_price", default="", help="Maximum price per piece. Default: the current price.")
 @click.option("--allow-withdrawal", "allows_withdrawal", is_flag=True, help="Allow members to leave until it closes.")
 @click.option("--pickup-location", default="", help="Where members collect their shares. Default: your address.")
-@json_option
-@with_examples(
-    "coopnode group-buy add 'Anna Mill' oil --title 'Olive oil, bottle' --pieces-per-unit 12 --claim 4",
-    "coopnode group-buy add 'Anna Mill' oil=12 flour=10 salt --title 'Spring order'",
-)
-@pass_state
-def add_group_buy(
-    state: CliContext, /, member: str, products: tuple[str, ...], *, as_json: bool, **options: Any
-) -> None:
+def add_group_buy(state: CliContext, /, member: str, products: tuple[str, ...], **options: Any) -> None:
     """Start a group buy for products of MEMBER.
 
     The options on quantities and price apply to each product. When it closes, your node places the order and
@@ -65,25 +64,32 @@ def add_group_buy(
     ]
     request = CreateGroupBuy(member, tuple(drafts), **options)
     result = state.execute(request)
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     view = result.group_buy
     output.print_line(f"Open until {output.format_time(view.closes_ms)}: {view.key}")
     _print_products(view)
     output.print_publication_status(result.publication)
 
 
-@group_buy.command("list")
-@json_option
-@with_examples("coopnode group-buy list")
-@pass_state
-def list_group_buys(state: CliContext, *, as_json: bool) -> None:
-    """List all group buys."""
-    result = state.execute(ListGroupBuys())
-    if as_json:
-        output.print_json(result)
-        return
+@add_command(group_buy, "join", "olive 6", "spring oil=6 flour=2")
+@click.argument("key", metavar="GROUP_BUY")
+@click.argument("items", nargs=-1, required=True, metavar="[SKU=]PIECES...")
+def join_group_buy(state: CliContext, key: str, items: tuple[str, ...]) -> None:
+    """Commit to PIECES of GROUP_BUY, or change your share.
+
+    This is binding: your node orders automatically when the goods are bought.
+    """
+    products, pieces = state.execute(GetGroupBuy(key)).products, {}
+    for item in items:
+        sku, count = _split_item(f"{products[0].sku}={item}" if len(products) == 1 and "=" not in item else item)
+        if count is None:
+            raise click.BadParameter(f"'{item}' is not a SKU with a whole number, such as {products[0].sku}=6.")
+        pieces[sku] = count
+    view = state.execute(JoinGroupBuy(key, pieces))
+    _print_result(view, _format_own_share(view))
+
+
+def _print_group_buys(result: GroupBuyList) -> None:
     rows = [
         (
             view.key,
@@ -100,20 +106,7 @@ def list_group_buys(state: CliContext, *, as_json: bool) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'group buy')}.")
 
 
-@group_buy.command("show")
-@click.argument("key", metavar="GROUP_BUY")
-@json_option
-@with_examples("coopnode group-buy show olive")
-@pass_state
-def show_group_buy(state: CliContext, key: str, *, as_json: bool) -> None:
-    """Show GROUP_BUY, given by a name prefix.
-
-    The organizer also sees the participants.
-    """
-    view = state.execute(GetGroupBuy(key))
-    if as_json:
-        output.print_json(view)
-        return
+def _print_group_buy(view: GroupBuyView) -> None:
     output.print_line(f"{view.title}, from {view.seller.member_name}, organized by {view.organizer.member_name}")
     _print_products(view)
     if view.text:
@@ -134,65 +127,21 @@ def show_group_buy(state: CliContext, key: str, *, as_json: bool) -> None:
         output.print_table(("member", "pieces", "status", ">total"), rows)
 
 
-@group_buy.command("join")
-@click.argument("key", metavar="GROUP_BUY")
-@click.argument("items", nargs=-1, required=True, metavar="[SKU=]PIECES...")
-@json_option
-@with_examples("coopnode group-buy join olive 6", "coopnode group-buy join spring oil=6 flour=2")
-@pass_state
-def join_group_buy(state: CliContext, key: str, items: tuple[str, ...], *, as_json: bool) -> None:
-    """Commit to PIECES of GROUP_BUY, or change your share.
-
-    This is binding: your node orders automatically when the goods are bought.
-    """
-    products, pieces = state.execute(GetGroupBuy(key)).products, {}
-    for item in items:
-        sku, count = _split_item(f"{products[0].sku}={item}" if len(products) == 1 and "=" not in item else item)
-        if count is None:
-            raise click.BadParameter(f"'{item}' is not a SKU with a whole number, such as {products[0].sku}=6.")
-        pieces[sku] = count
-    view = state.execute(JoinGroupBuy(key, pieces))
-    _print_result(view, _format_own_share(view), as_json=as_json)
+def _print_left(view: GroupBuyView) -> None:
+    _print_result(view, f"You left the group buy: {view.title}")
 
 
-@group_buy.command("leave")
-@click.argument("key", metavar="GROUP_BUY")
-@json_option
-@with_examples("coopnode group-buy leave olive")
-@pass_state
-def leave_group_buy(state: CliContext, key: str, *, as_json: bool) -> None:
-    """Leave GROUP_BUY, if it is open and allows it."""
-    view = state.execute(LeaveGroupBuy(key))
-    _print_result(view, f"You left the group buy: {view.title}", as_json=as_json)
+def _print_closed(view: GroupBuyView) -> None:
+    _print_result(view, view.summary)
 
 
-@group_buy.command("close")
-@click.argument("key", metavar="GROUP_BUY")
-@json_option
-@with_examples("coopnode group-buy close olive")
-@pass_state
-def close_group_buy(state: CliContext, key: str, *, as_json: bool) -> None:
-    """Close your GROUP_BUY early and place the order."""
-    view = state.execute(CloseGroupBuy(key))
-    _print_result(view, view.summary, as_json=as_json)
+def _print_canceled(view: GroupBuyView) -> None:
+    _print_result(view, view.summary)
 
 
-@group_buy.command("cancel")
-@click.argument("key", metavar="GROUP_BUY")
-@json_option
-@with_examples("coopnode group-buy cancel olive")
-@pass_state
-def cancel_group_buy(state: CliContext, key: str, *, as_json: bool) -> None:
-    """Cancel your GROUP_BUY without ordering."""
-    view = state.execute(CancelGroupBuy(key))
-    _print_result(view, view.summary, as_json=as_json)
-
-
-def _print_result(view: GroupBuyView, message: str, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(view)
-    else:
-        output.print_line(message)
+def _print_result(view: GroupBuyView, message: str) -> None:
+    output.exit_if_json(view)
+    output.print_line(message)
 
 
 def _split_item(text: str) -> tuple[str, int | None]:
@@ -218,3 +167,10 @@ def _format_own_share(view: GroupBuyView) -> str:
     if share is not None and share.total and share.allotted is not None:
         return f"Your share: {_format_pieces(share.allotted)}, {share.total.text} ({share.status})."
     return f"Your share: {_format_pieces({row.sku: row.own_pieces for row in view.products})}. This is binding."
+
+
+add_operation(group_buy, ListGroupBuys, _print_group_buys)
+add_operation(group_buy, GetGroupBuy, _print_group_buy, "olive")
+add_operation(group_buy, LeaveGroupBuy, _print_left, "olive")
+add_operation(group_buy, CloseGroupBuy, _print_closed, "olive")
+add_operation(group_buy, CancelGroupBuy, _print_canceled, "olive")

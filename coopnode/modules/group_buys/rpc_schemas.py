@@ -120,13 +120,16 @@ class CreateGroupBuy(RpcRequest[CreatedGroupBuy], tag="group_buy.create"):
 
 
 class ListGroupBuys(RpcRequest[GroupBuyList], tag="group_buy.list"):
-    """List all members' group buys."""
+    """List all group buys."""
 
     permission = Permission.PURCHASING_READ
 
 
 class GetGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.show"):
-    """Get a group buy. The organizer also sees the participants."""
+    """Show GROUP_BUY, given by a name prefix.
+
+    The organizer also sees the participants.
+    """
 
     permission = Permission.PURCHASING_READ
     group_buy: str
@@ -142,21 +145,21 @@ class JoinGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.join"):
 
 
 class LeaveGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.leave"):
-    """Withdraw this member's order from a group buy, if its terms allow that."""
+    """Leave GROUP_BUY, if it is open and allows it."""
 
     permission = Permission.PURCHASING_WRITE
     group_buy: str
 
 
 class CloseGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.close"):
-    """Close one of this member's group buys early and order the goods."""
+    """Close your GROUP_BUY early and place the order."""
 
     permission = Permission.PURCHASING_WRITE
     group_buy: str
 
 
 class CancelGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.cancel"):
-    """Cancel one of this member's group buys before the goods are bought."""
+    """Cancel your GROUP_BUY without ordering."""
 
     permission = Permission.PURCHASING_WRITE
     group_buy: str

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from typing import Any
 
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import LANGUAGE
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
+from coopnode.modules.guides.rpc_schemas import GetGuide, GuideList, ListGuides, RemoveGuide, SetGuide
 
 
 @click.group()
@@ -20,49 +22,14 @@ def guide() -> None:
     """Read co-op guides, or write them as an elected editor."""
 
 
-@guide.command("list")
-@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
-@json_option
-@with_examples("coopnode guide list --language de")
-@pass_state
-def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
-    """List the guides."""
-    result = state.execute(ListGuides(language))
-    if as_json:
-        output.print_json(result)
-    elif result.guides:
-        rows = [
-            (
-                entry.name,
-                entry.title,
-                entry.language,
-                entry.version,
-                output.format_time(entry.updated_at_ms),
-                entry.author_name,
-                "members" if entry.members_only else "everyone",
-            )
-            for entry in result.guides
-        ]
-        output.print_table(("name", "title", "language", ">version", "updated", "author", "visible to"), rows)
-    else:
-        output.print_line(
-            "The co-op has no guides yet. Editors write them; elect one with `coopnode vote propose --elect editor`."
-        )
-
-
-@guide.command("show")
+@add_command(guide, "show", "opening-a-shop", "opening-a-shop --version 1")
 @click.argument("name")
 @click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
 @click.option("--version", type=click.IntRange(1), help="Number of an earlier version.")
-@json_option
-@with_examples("coopnode guide show opening-a-shop", "coopnode guide show opening-a-shop --version 1")
-@pass_state
-def show_guide(state: CliContext, name: str, language: str, version: int | None, *, as_json: bool) -> None:
+def show_guide(state: CliContext, name: str, language: str, version: int | None) -> None:
     """Show the guide NAME and its version history."""
     result = state.execute(GetGuide(name=name, language=language, version=version or 0))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     output.print_line(f"# {result.title}")
     output.print_line()
     output.print_line(result.text, multiline=True)
@@ -77,28 +44,14 @@ def show_guide(state: CliContext, name: str, language: str, version: int | None,
     )
 
 
-@guide.command("set")
+@add_command(guide, "set", "opening-a-shop.md --note 'new prices for boxes'")
 @click.argument("file", type=click.Path(path_type=Path, allow_dash=True))
 @click.option("--title", default="", help="Title. Default: the first line, if it starts with #.")
 @click.option("--name", default="", help="URL slug. Default: the file name.")
 @click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Language of the text.")
 @click.option("--note", default="", help="Summary of the changes in this version.")
 @click.option("--members-only", is_flag=True, help="Hide the guide from guests.")
-@json_option
-@with_examples("coopnode guide set opening-a-shop.md --note 'new prices for boxes'")
-@pass_state
-def set_guide(
-    state: CliContext,
-    /,
-    file: Path,
-    *,
-    title: str,
-    name: str,
-    language: str,
-    note: str,
-    members_only: bool,
-    as_json: bool,
-) -> None:
+def set_guide(state: CliContext, /, file: Path, *, title: str, name: str, **fields: Any) -> None:
     """Publish FILE (- for stdin) as a new or updated guide."""
     is_stdin = str(file) == "-"
     data = sys.stdin.buffer.read() if is_stdin else file.read_bytes()
@@ -112,19 +65,29 @@ def set_guide(
     if not title:
         raise InvalidInputError("The guide needs a title. Use --title, or a first line such as '# Opening a shop'.")
     slug = name or ("" if is_stdin else file.stem)
-    result = state.execute_and_broadcast(
-        SetGuide(title=title, text=text, name=slug, language=language, note=note, members_only=members_only)
+    result = state.execute_and_broadcast(SetGuide(title=title, text=text, name=slug, **fields))
+    output.print_published(result, f"Published at /guides/{result.name}.")
+
+
+def _print_guides(result: GuideList) -> None:
+    rows = [
+        (
+            entry.name,
+            entry.title,
+            entry.language,
+            entry.version,
+            output.format_time(entry.updated_at_ms),
+            entry.author_name,
+            "members" if entry.members_only else "everyone",
+        )
+        for entry in result.guides
+    ]
+    output.print_table(
+        ("name", "title", "language", ">version", "updated", "author", "visible to"),
+        rows,
+        empty="The co-op has no guides yet. Editors write them; elect one with `coopnode vote propose --elect editor`.",
     )
-    output.print_published(result, f"Published at /guides/{result.name}.", as_json=as_json)
 
 
-@guide.command("remove")
-@click.argument("name")
-@click.option("--language", default="", type=LANGUAGE, help="Remove only this translation.")
-@json_option
-@with_examples("coopnode guide remove opening-a-shop")
-@pass_state
-def remove_guide(state: CliContext, name: str, language: str, *, as_json: bool) -> None:
-    """Remove the guide NAME."""
-    result = state.execute_and_broadcast(RemoveGuide(name=name, language=language))
-    output.print_published(result, f"Removed '{name}'.", as_json=as_json)
+add_operation(guide, ListGuides, _print_guides, "--language de")
+add_operation(guide, RemoveGuide, "Removed '{name}'.", "opening-a-shop", broadcast=True)

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -42,7 +45,7 @@ class BrandList(Struct):
 
 
 class ListBrands(RpcRequest[BrandList], tag="brand.list"):
-    """List the co-op's brands and their licenses."""
+    """List brands and their licenses."""
 
     permission = Permission.GOVERNANCE_READ
 
@@ -54,41 +57,42 @@ class SavedBrand(PublishResult):
 
 
 class SetBrand(RpcRequest[SavedBrand], tag="brand.set"):
-    """Create or update a brand. None keeps a field and an empty string clears it."""
+    """Create or update the brand NAME."""
 
     permission = Permission.GOVERNANCE_VOTE
+    # None keeps a field and an empty string clears it.
     name: str
-    description: str | None = None
-    guide: str | None = None
+    description: Annotated[str | None, Option("Description of the brand.")] = None
+    guide: Annotated[str | None, Option("Name of the guide that describes the brand's requirements.")] = None
     """The name of the guide with the brand's requirements."""
-    logo_url: str | None = None
+    logo_url: Annotated[str | None, Option("URL of the logo shown next to products.", "--logo")] = None
 
 
 class RemoveBrand(RpcRequest[PublishResult], tag="brand.remove"):
-    """Remove a brand."""
+    """Remove the brand NAME."""
 
     permission = Permission.GOVERNANCE_VOTE
-    brand: str
+    brand: Annotated[str, Argument("NAME")]
 
 
 class GrantBrandLicense(RpcRequest[PublishResult], tag="brand.grant"):
-    """License a brand to a member for all or some products."""
+    """License the brand NAME to MEMBER."""
 
     permission = Permission.GOVERNANCE_VOTE
-    brand: str
+    brand: Annotated[str, Argument("NAME")]
     member: str
-    category: str = ""
-    tag: str = ""
-    skus: tuple[str, ...] = ()
-    until: str = ""
+    category: Annotated[str, Option("Limit to this category, such as 'Food > Bread'.")] = ""
+    tag: Annotated[str, Option("Limit to products with this tag.")] = ""
+    skus: Annotated[tuple[str, ...], Option("Limit to this product. Repeatable.", "--sku")] = ()
+    until: Annotated[str, Option("Last valid day, such as 2027-12-31.")] = ""
     """The last valid day, such as 2027-12-31."""
 
 
 class RevokeBrandLicense(RpcRequest[PublishResult], tag="brand.revoke"):
-    """Revoke a member's brand license."""
+    """Revoke MEMBER's license for the brand NAME."""
 
     permission = Permission.GOVERNANCE_VOTE
-    brand: str
+    brand: Annotated[str, Argument("NAME")]
     member: str
 
 
@@ -126,10 +130,10 @@ class GuideList(Struct):
 
 
 class ListGuides(RpcRequest[GuideList], tag="guide.list"):
-    """List the guides, preferably in `language`."""
+    """List the guides."""
 
     permission = Permission.GOVERNANCE_READ
-    language: str = "en"
+    language: Annotated[str, Option("Preferred language.", kind="language", show_default=True)] = "en"
 
 
 class GetGuide(RpcRequest[GuideView], tag="guide.show"):
@@ -165,8 +169,8 @@ class SetGuide(RpcRequest[SavedGuide], tag="guide.set"):
 
 
 class RemoveGuide(RpcRequest[PublishResult], tag="guide.remove"):
-    """Remove a guide in one language, or in all if `language` is empty."""
+    """Remove the guide NAME."""
 
     permission = Permission.GOVERNANCE_VOTE
     name: str
-    language: str = ""
+    language: Annotated[str, Option("Remove only this translation.", kind="language")] = ""

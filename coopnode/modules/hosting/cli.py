@@ -13,7 +13,7 @@ from msgspec import structs
 from coopnode.cli import output
 from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key
 from coopnode.cli.commands.run import wait_until_unlocked
-from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.node.control_client import SocketRpcClient
@@ -42,7 +42,7 @@ def host() -> None:
     """
 
 
-@host.command("add")
+@add_command(host, "add", "mill --name 'Mill Street Bakery'", "anna --associate")
 @click.argument("seller")
 @click.option("--name", help="Public business name. Default: SELLER.")
 @click.option("--associate", is_flag=True, help="Join as a non-voting associate.")
@@ -54,9 +54,6 @@ def host() -> None:
     is_flag=True,
     help="Encrypt the seller's keys. The passphrase is then required to start the node.",
 )
-@json_option
-@with_examples("coopnode host add mill --name 'Mill Street Bakery'", "coopnode host add anna --associate")
-@pass_state
 def add_tenant(
     state: CliContext,
     seller: str,
@@ -66,7 +63,6 @@ def add_tenant(
     *,
     associate: bool,
     encrypt: bool,
-    as_json: bool,
 ) -> None:
     """Create a node for SELLER and join it to the co-op.
 
@@ -74,32 +70,25 @@ def add_tenant(
     """
     client, key_passphrase = _require_running_node(state), get_new_passphrase() if encrypt else None
     added = client.execute(AddTenant(seller, name or "", associate, key_passphrase, max_listings, max_disk_mb))
-    if not as_json:
+    if not output.wants_json():
         output.print_line(f"Created a node for '{name or seller}'. Member: {added.member}")
         if added.admission == "vote":
             output.print_line("The members will vote on admission. See `coopnode coop applications`.")
         print_recovery_key(added.recovery_key)
     response = structs.asdict(added) | _create_login_link(state, seller)
-    if as_json:
-        output.print_json(response)
-        return
+    output.exit_if_json(response)
     output.print_line("Give the key to the seller and do not keep a copy. Also send them this one-time login link:")
     output.print_line()
     output.print_line(f"    {response['url']}")
 
 
-@host.command("list")
-@json_option
-@with_examples("coopnode host list")
-@pass_state
-def list_tenants(state: CliContext, *, as_json: bool) -> None:
+@add_command(host, "list")
+def list_tenants(state: CliContext) -> None:
     """List hosted sellers with status and resource usage."""
     from coopnode.modules.hosting.management import summarize_tenant
 
     summaries = [summarize_tenant(tenant) for tenant in _load_tenants(state).list_all()]
-    if as_json:
-        output.print_json({"sellers": summaries})
-        return
+    output.exit_if_json({"sellers": summaries})
     rows = [
         (
             *(tenant.seller, tenant.status, tenant.records, tenant.max_listings),
@@ -113,38 +102,24 @@ def list_tenants(state: CliContext, *, as_json: bool) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'seller')} hosted here.")
 
 
-@host.command("login")
+@add_command(host, "login", "mill")
 @click.argument("seller")
 @click.option("--user", "username", default="", help="Log in as this user instead of the shop's owner.")
-@json_option
-@with_examples("coopnode host login mill")
-@pass_state
-def print_tenant_login(state: CliContext, seller: str, username: str, *, as_json: bool) -> None:
+def print_tenant_login(state: CliContext, seller: str, username: str) -> None:
     """Print a seller's one-time login link, valid ten minutes."""
     response = _create_login_link(state, seller, username)
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(response["url"])
-        output.print_note(f"For '{seller}' only. Valid for {response['expires_in_minutes']} minutes.")
+    output.exit_if_json(response)
+    output.print_line(response["url"])
+    output.print_note(f"For '{seller}' only. Valid for {response['expires_in_minutes']} minutes.")
 
 
-@host.command("start")
+@add_command(host, "start", "mill", "mill --max-listings 50000")
 @click.argument("seller")
 @listings_option
 @disk_option
 @click.option("--domains", help="The domains that the seller's storefronts may use, separated by commas.")
-@json_option
-@with_examples("coopnode host start mill", "coopnode host start mill --max-listings 50000")
-@pass_state
 def start_tenant(
-    state: CliContext,
-    seller: str,
-    max_listings: int | None,
-    max_disk_mb: int | None,
-    domains: str | None,
-    *,
-    as_json: bool,
+    state: CliContext, seller: str, max_listings: int | None, max_disk_mb: int | None, domains: str | None
 ) -> None:
     """Start a seller's node, optionally with new limits.
 
@@ -154,15 +129,12 @@ def start_tenant(
     allowed = None if domains is None else tuple(domains.replace(",", " ").split())
     client.execute(StartTenant(seller, get_key_passphrase(tenant.data_dir), max_listings, max_disk_mb, allowed))
     _wait_for_tenant(tenant)
-    _print_result(f"The node of '{seller}' is running.", {"seller": seller, "status": "active"}, as_json=as_json)
+    _print_result(f"The node of '{seller}' is running.", {"seller": seller, "status": "active"})
 
 
-@host.command("stop")
+@add_command(host, "stop", "mill")
 @click.argument("seller")
-@json_option
-@with_examples("coopnode host stop mill")
-@pass_state
-def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
+def stop_tenant(state: CliContext, seller: str) -> None:
     """Stop a seller's node. Their listings remain visible."""
     from coopnode.modules.hosting.tenants import TenantStatus
 
@@ -174,17 +146,13 @@ def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
     _print_result(
         f"The node of '{seller}' has stopped. Its listings remain visible on other nodes.",
         {"seller": seller, "status": after.status.value},
-        as_json=as_json,
     )
 
 
-@host.command("export")
+@add_command(host, "export", "mill mill.coopnode")
 @click.argument("seller")
 @click.argument("file", type=_FILE_TYPE)
-@json_option
-@with_examples("coopnode host export mill mill.coopnode")
-@pass_state
-def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) -> None:
+def export_tenant(state: CliContext, seller: str, file: Path) -> None:
     """Export a seller's node to FILE and retire it here.
 
     The seller imports it with `coopnode init --from FILE`, or another host with `coopnode host import`.
@@ -205,9 +173,7 @@ def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) 
         tenants.save(replace(before, status=TenantStatus.STOPPED))
         output.print_note(f"'{seller}' was not exported. Run `coopnode host start {seller}` to start the node again.")
         raise
-    if as_json:
-        output.print_json({"seller": seller, "file": str(file), "code": code, "bytes": file.stat().st_size})
-        return
+    output.exit_if_json({"seller": seller, "file": str(file), "code": code, "bytes": file.stat().st_size})
     output.print_line(
         f"Exported '{seller}' to {file} ({output.format_size(file.stat().st_size)}). The node no longer runs here."
     )
@@ -221,24 +187,14 @@ def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) 
     output.print_line(f"Once the node runs elsewhere, delete the remaining data with `coopnode host remove {seller}`.")
 
 
-@host.command("import")
+@add_command(host, "import", "coopnode host import mill.coopnode mill")
 @click.argument("file", type=_FILE_TYPE)
 @click.argument("seller")
 @click.option("--code", help="Code that decrypts the file. Prompted for if omitted.")
 @listings_option
 @disk_option
-@json_option
-@with_examples("coopnode host import mill.coopnode mill")
-@pass_state
 def import_tenant(
-    state: CliContext,
-    file: Path,
-    seller: str,
-    code: str | None,
-    max_listings: int | None,
-    max_disk_mb: int | None,
-    *,
-    as_json: bool,
+    state: CliContext, file: Path, seller: str, code: str | None, max_listings: int | None, max_disk_mb: int | None
 ) -> None:
     """Import a seller from another host under the name SELLER."""
     from coopnode.core import keystore
@@ -266,20 +222,15 @@ def import_tenant(
         raise
     client.execute(StartTenant(seller, key_passphrase))
     response = {"seller": seller, "member": member, **_create_login_link(state, seller)}
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(f"Imported '{seller}' with the same member ID: {member}")
-        output.print_line(f"One-time login link: {response['url']}")
+    output.exit_if_json(response)
+    output.print_line(f"Imported '{seller}' with the same member ID: {member}")
+    output.print_line(f"One-time login link: {response['url']}")
 
 
-@host.command("remove")
+@add_command(host, "remove", "mill")
 @click.argument("seller")
 @click.option("--force", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
-@json_option
-@with_examples("coopnode host remove mill")
-@pass_state
-def remove_tenant(state: CliContext, seller: str, *, force: bool, as_json: bool) -> None:
+def remove_tenant(state: CliContext, seller: str, *, force: bool) -> None:
     """Delete the remaining data of a seller who has moved."""
     from coopnode.modules.hosting.tenants import TenantStatus
 
@@ -295,7 +246,7 @@ def remove_tenant(state: CliContext, seller: str, *, force: bool, as_json: bool)
         tenants.set_status(seller, TenantStatus.STOPPED)
         _stop_tenant(state, tenant)
     tenants.delete(seller)
-    _print_result(f"Removed '{seller}'.", {"seller": seller, "removed": True}, as_json=as_json)
+    _print_result(f"Removed '{seller}'.", {"seller": seller, "removed": True})
 
 
 # Helpers
@@ -348,8 +299,6 @@ def _create_login_link(state: CliContext, seller: str, username: str = "") -> di
     return {"url": link.urls[0], "expires_in_minutes": link.expires_in_minutes}
 
 
-def _print_result(text: str, response: dict[str, Any], *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(text)
+def _print_result(text: str, response: dict[str, Any]) -> None:
+    output.exit_if_json(response)
+    output.print_line(text)

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.control_client import SocketRpcClient
@@ -24,13 +24,10 @@ def db() -> None:
     """Move the database between SQLite and PostgreSQL."""
 
 
-@db.command()
+@add_command(db, "migrate", "postgresql://coopnode@db.example/hub", "postgres sqlite")
 @click.argument("backends", nargs=-1, required=True, metavar="[FROM] TO")
 @click.option("--replace", is_flag=True, help="Discard existing node data in the target database.")
-@json_option
-@with_examples("coopnode db migrate postgresql://coopnode@db.example/hub", "coopnode db migrate postgres sqlite")
-@pass_state
-def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool, as_json: bool) -> None:
+def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool) -> None:
     """Copy the database to TO, verify it and switch to it.
 
     TO is a postgresql:// URL, `postgres` for the database given by PGDATABASE, PGHOST and PGUSER, or `sqlite` for the
@@ -51,9 +48,7 @@ def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool, as_j
         raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
     with data_dir.lock():
         rows, previous_path = migrate_database(data_dir, setting, replace=replace)
-    if as_json:
-        output.print_json({"rows": rows, "previous_path": None if previous_path is None else str(previous_path)})
-        return
+    output.exit_if_json({"rows": rows, "previous_path": None if previous_path is None else str(previous_path)})
     output.print_line(f"Copied {rows:,} rows and verified all catalogs. Next: `coopnode run`.")
     if previous_path is not None:
         output.print_line(f"The old database was moved to {previous_path}. Delete it when you no longer need it.")

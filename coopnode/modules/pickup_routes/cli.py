@@ -5,11 +5,13 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.modules.pickup_routes.rpc_schemas import (
     ListPickupRoutes,
+    PickupRouteList,
     PickupRouteTermsView,
     RemovePickupRoute,
     SetPickupRoute,
@@ -29,7 +31,7 @@ def pickup_route() -> None:
     """
 
 
-@pickup_route.command("set")
+@add_command(pickup_route, "set", "'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --max-kg 80 --tax 19")
 @click.argument("name")
 @click.option("--fee", required=True, help="Base fee per route, such as 2.00.")
 @click.option("--per-stop", default="0", help="Fee per seller visited.")
@@ -38,11 +40,6 @@ def pickup_route() -> None:
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
 @click.option("--max-kg", "max_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
 @click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
-@json_option
-@with_examples(
-    "coopnode pickup-route set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --max-kg 80 --tax 19"
-)
-@pass_state
 def set_pickup_route(
     state: CliContext,
     name: str,
@@ -54,7 +51,6 @@ def set_pickup_route(
     within_km: float | None,
     max_kg: float | None,
     tax: float | None,
-    as_json: bool,
 ) -> None:
     """Create or replace the pickup route NAME.
 
@@ -74,40 +70,17 @@ def set_pickup_route(
         tax_bp=None if tax is None else round(tax * 100),
     )
     message = f"Saved pickup route '{name}'. It is offered to buyers when it saves them money."
-    output.print_published(state.execute(request), message, as_json=as_json)
+    output.print_published(state.execute(request), message)
 
 
-@pickup_route.command("list")
-@json_option
-@with_examples("coopnode pickup-route list")
-@pass_state
-def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
-    """List your pickup routes."""
-    result = state.execute(ListPickupRoutes())
-    if as_json:
-        output.print_json(result)
-        return
-    if result.pickup_routes:
-        output.print_table(
-            ("name", ">per route", ">per stop", ">per km", "range", "load"), map(_format_row, result.pickup_routes)
-        )
-    else:
-        output.print_line("No pickup routes yet. Add one with `coopnode pickup-route set`.")
-    output.print_publication_status(result.publication)
-
-
-@pickup_route.command("deliveries")
-@json_option
-@with_examples("coopnode pickup-route deliveries")
-@pass_state
-def list_deliveries(state: CliContext, *, as_json: bool) -> None:
+@add_command(pickup_route, "deliveries")
+def list_deliveries(state: CliContext) -> None:
     """List your open deliveries with their stops, goods and readiness."""
     from coopnode.modules.pickup_routes.rpc_schemas import ListRouteDeliveries
 
     result = state.execute(ListRouteDeliveries())
-    if as_json:
-        output.print_json(result)
-    elif result.orders:
+    output.exit_if_json(result)
+    if result.orders:
         rows = (
             (order.number, stop.member_name, stop.number, stop.status, ", ".join(f"{n} x {t}" for t, n in stop.goods))
             for order in result.orders
@@ -118,14 +91,13 @@ def list_deliveries(state: CliContext, *, as_json: bool) -> None:
         output.print_line("No deliveries are open.")
 
 
-@pickup_route.command("remove")
-@click.argument("name")
-@json_option
-@with_examples("coopnode pickup-route remove 'cargo bike'")
-@pass_state
-def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Remove a pickup route."""
-    output.print_published(state.execute(RemovePickupRoute(name)), f"Removed '{name}'.", as_json=as_json)
+def _print_pickup_routes(result: PickupRouteList) -> None:
+    output.print_table(
+        ("name", ">per route", ">per stop", ">per km", "range", "load"),
+        map(_format_row, result.pickup_routes),
+        empty="No pickup routes yet. Add one with `coopnode pickup-route set`.",
+    )
+    output.print_publication_status(result.publication)
 
 
 def _format_row(route: PickupRouteTermsView) -> tuple[str, ...]:
@@ -133,3 +105,7 @@ def _format_row(route: PickupRouteTermsView) -> tuple[str, ...]:
     radius = "" if route.within_m is None else f"within {route.within_m / METERS_PER_KM:g} km"
     load = "" if route.max_weight_g is None else f"{route.max_weight_g / GRAMS_PER_KG:g} kg"
     return route.name, *fees, radius, load
+
+
+add_operation(pickup_route, ListPickupRoutes, _print_pickup_routes)
+add_operation(pickup_route, RemovePickupRoute, "Removed '{name}'.", "'cargo bike'")

@@ -32,7 +32,7 @@ class PickupRouteList(PublishResult):
 
 
 class ListPickupRoutes(RpcRequest[PickupRouteList], tag="pickup_route.list"):
-    """List this member's pickup routes."""
+    """List your pickup routes."""
 
     permission = Permission.SETTINGS_READ
 

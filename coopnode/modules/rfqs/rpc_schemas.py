@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Annotated
 
 from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import Quantity
@@ -109,7 +111,10 @@ class SendRfq(RpcRequest[RfqView], tag="rfq.send"):
 
 
 class ListRfqQuotes(RpcRequest[RfqQuoteList], tag="rfq.quotes"):
-    """Return the RFQs that this member has sent or received, with their quotes."""
+    """Compare the quotes for your requests, and list the requests that you can quote.
+
+    Order a quote with `coopnode order place`.
+    """
 
     permission = Permission.PURCHASING_READ
 
@@ -130,7 +135,7 @@ class QuoteRfq(RpcRequest[RfqView], tag="rfq.quote"):
 
 
 class CloseRfq(RpcRequest[RfqView], tag="rfq.close"):
-    """Tell the sellers whose quotes were not ordered that an RFQ has ended."""
+    """Tell the sellers that you need no more quotes for REQUEST."""
 
     permission = Permission.PURCHASING_WRITE
-    rfq: str
+    rfq: Annotated[str, Argument("REQUEST")]

@@ -6,12 +6,13 @@ import sys
 from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
-from typing import get_args
+from typing import Any, get_args
 
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.shopping.rpc_schemas import (
     MAX_MEMBER_SOLVER_S,
@@ -20,6 +21,8 @@ from coopnode.modules.shopping.rpc_schemas import (
     MatchShoppingList,
     PlanShoppingTrip,
     RemoveShoppingList,
+    SavedListCollection,
+    SavedListView,
     SaveShoppingList,
     SetProductPreference,
 )
@@ -41,107 +44,44 @@ def shopping_list() -> None:
     """Match a shopping list to sellers and plan a route."""
 
 
-@shopping_list.command("add")
+@add_command(shopping_list, "add", "saturday shopping.txt", "saturday -")
 @click.argument("name")
 @click.argument("file")
-@json_option
-@with_examples("coopnode shopping-list add saturday shopping.txt", "coopnode shopping-list add saturday -")
-@pass_state
-def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None:
+def save_list(state: CliContext, name: str, file: str) -> None:
     """Save the list in FILE (- for stdin) under NAME."""
     response = state.execute(SaveShoppingList(name=name, text=_read_list_file(file)))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(f"'{response.name}' has {output.pluralize(len(response.lines), 'item')}.")
+    output.exit_if_json(response)
+    output.print_line(f"'{response.name}' has {output.pluralize(len(response.lines), 'item')}.")
 
 
-@shopping_list.command("remove")
-@click.argument("name")
-@json_option
-@with_examples("coopnode shopping-list remove saturday")
-@pass_state
-def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Remove a saved list."""
-    response = state.execute(RemoveShoppingList(name))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(f"Removed '{name}'.")
-
-
-@shopping_list.command("list")
-@json_option
-@with_examples("coopnode shopping-list list")
-@pass_state
-def list_saved_lists(state: CliContext, *, as_json: bool) -> None:
-    """List your saved lists."""
-    response = state.execute(ListShoppingLists())
-    if as_json:
-        output.print_json(response)
-    elif response.lists:
-        rows = [(saved.name, output.format_time(saved.updated_at_ms)) for saved in response.lists]
-        output.print_table(("list", "updated"), rows)
-    else:
-        output.print_line("No saved lists. Add one with `coopnode shopping-list add NAME FILE`.")
-
-
-@shopping_list.command("show")
-@click.argument("name")
-@json_option
-@with_examples("coopnode shopping-list show saturday")
-@pass_state
-def show_list(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Show the contents of a saved list."""
-    response = state.execute(GetShoppingList(name))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(response.text, multiline=True)
-
-
-@shopping_list.command("set-preference")
+@add_command(shopping_list, "set-preference", "flour --only 8040000000056", "flour")
 @click.argument("line")
 @click.option("--only", multiple=True, type=int, help="Accept only this product number. Repeatable.")
 @click.option("--exclude", multiple=True, type=int, help="Exclude this product number. Repeatable.")
-@json_option
-@with_examples(
-    "coopnode shopping-list set-preference flour --only 8040000000056", "coopnode shopping-list set-preference flour"
-)
-@pass_state
-def set_preference(
-    state: CliContext, line: str, only: tuple[int, ...], exclude: tuple[int, ...], *, as_json: bool
-) -> None:
+def set_preference(state: CliContext, line: str, only: tuple[int, ...], exclude: tuple[int, ...]) -> None:
     """Save your product preference for LINE on all lists.
 
     Without options, the preference is cleared.
     """
     response = state.execute(SetProductPreference(line=line, only=only, exclude=exclude))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(
-            f"Saved the preference for '{response.key}'."
-            if only or exclude
-            else f"Cleared the preference for '{response.key}'."
-        )
+    output.exit_if_json(response)
+    output.print_line(
+        f"Saved the preference for '{response.key}'."
+        if only or exclude
+        else f"Cleared the preference for '{response.key}'."
+    )
 
 
-@shopping_list.command("match")
+@add_command(shopping_list, "match", "shopping.txt", "saturday --near 47.05,8.30")
 @click.argument("file")
 @click.option("--near", default="", help="Your coordinates: 52.5163,13.3777.")
-@json_option
-@with_examples("coopnode shopping-list match shopping.txt", "coopnode shopping-list match saturday --near 47.05,8.30")
-@pass_state
-def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> None:
+def match_list(state: CliContext, file: str, near: str) -> None:
     """Find sellers for the items in FILE.
 
     FILE is a text or CSV file, - for stdin, or the name of a saved list.
     """
     response = state.execute(MatchShoppingList(text=_load_list_text(state, file), near=near))
-    if as_json:
-        output.print_json(response)
-        return
+    output.exit_if_json(response)
     output.print_table(
         ("item", "best match", ">quantity", ">cost", "seller", "product"), map(_format_match_row, response.lines)
     )
@@ -150,7 +90,13 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
         output.print_note(response.note)
 
 
-@shopping_list.command("plan")
+@add_command(
+    shopping_list,
+    "plan",
+    "shopping.txt --from 47.05,8.30",
+    "saturday --from 47.05,8.30 --mode cheapest --max-stops 3",
+    "saturday --from 47.05,8.30 --solver-time 60",
+)
 @click.argument("file")
 @click.option(
     "--from",
@@ -179,51 +125,19 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
     metavar="SECONDS",
     help="Search this long, then report whether a better plan could exist.",
 )
-@json_option
-@with_examples(
-    "coopnode shopping-list plan shopping.txt --from 47.05,8.30",
-    "coopnode shopping-list plan saturday --from 47.05,8.30 --mode cheapest --max-stops 3",
-    "coopnode shopping-list plan saturday --from 47.05,8.30 --solver-time 60",
-)
-@pass_state
 def plan_route(
-    state: CliContext,
-    file: str,
-    *,
-    near: str,
-    end: str,
-    departure: str,
-    vehicle: VehicleName,
-    mode: TripModeName,
-    max_stops: int | None,
-    max_km: int | None,
-    max_minutes: int | None,
-    budget: str | None,
-    substitutes: bool,
-    criteria: tuple[str, ...],
-    solver_time_s: int | None,
-    as_json: bool,
+    state: CliContext, file: str, *, max_km: int | None, budget: str | None, solver_time_s: int | None, **fields: Any
 ) -> None:
     """Plan a route for the items in FILE, as for `match`."""
     request = PlanShoppingTrip(
         text=_load_list_text(state, file),
-        near=near,
-        end=end,
-        departure=departure,
-        vehicle=vehicle,
-        mode=mode,
-        max_stops=max_stops,
         max_distance_m=None if max_km is None else max_km * 1_000,
-        max_minutes=max_minutes,
         budget_minor=None if budget is None else _parse_budget(state, budget),
-        substitutes=substitutes,
-        criteria=criteria,
         solver_time_s=solver_time_s or 0,
+        **fields,
     )
     response = state.execute(request)
-    if as_json:
-        output.print_json(response)
-        return
+    output.exit_if_json(response)
     best_plan, *_others = response.plans
     print_plan(best_plan)
     if best_plan.missing:
@@ -240,6 +154,17 @@ def plan_route(
     )
     if response.note:
         output.print_note(response.note)
+
+
+def _print_saved_lists(response: SavedListCollection) -> None:
+    rows = [(saved.name, output.format_time(saved.updated_at_ms)) for saved in response.lists]
+    output.print_table(
+        ("list", "updated"), rows, empty="No saved lists. Add one with `coopnode shopping-list add NAME FILE`."
+    )
+
+
+def _print_list(response: SavedListView) -> None:
+    output.print_line(response.text, multiline=True)
 
 
 def print_plan(plan: TripPlanSchema) -> None:
@@ -323,3 +248,8 @@ def _parse_budget(state: CliContext, text: str) -> int:
         return price_minor
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
+
+
+add_operation(shopping_list, RemoveShoppingList, "Removed '{name}'.", "saturday")
+add_operation(shopping_list, ListShoppingLists, _print_saved_lists)
+add_operation(shopping_list, GetShoppingList, _print_list, "saturday")

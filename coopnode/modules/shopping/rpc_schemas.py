@@ -8,6 +8,7 @@ from msgspec import Meta, Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import RfqSchema
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.shopping.schemas import (
@@ -85,20 +86,20 @@ class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
 
 
 class RemoveShoppingList(RpcRequest[RemovedShoppingList], tag="shopping_list.remove"):
-    """Delete a saved shopping list."""
+    """Remove a saved list."""
 
     permission = Permission.PURCHASING_WRITE
     name: str
 
 
 class ListShoppingLists(RpcRequest[SavedListCollection], tag="shopping_list.list"):
-    """Return all saved shopping lists."""
+    """List your saved lists."""
 
     permission = Permission.PURCHASING_READ
 
 
 class GetShoppingList(RpcRequest[SavedListView], tag="shopping_list.show"):
-    """Return one saved shopping list."""
+    """Show the contents of a saved list."""
 
     permission = Permission.PURCHASING_READ
     name: str
@@ -144,26 +145,28 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
 
 
 class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
-    """Publish a request for quotation (RFQ), or a post that asks for help or offers help."""
+    """Post a public request for ITEM, written like a shopping list line."""
 
     permission = Permission.PURCHASING_WRITE
     item: str
     """Written as a shopping list line, such as "200 kg rye"."""
-    description: str = ""
-    days: int = 30
-    purpose: str = ""
-    location: str = ""
-    budget: str = ""
+    description: Annotated[str, Option("Description.")] = ""
+    days: Annotated[int, Option("Days until the request expires.", limits=(1, 366), show_default=True)] = 30
+    purpose: Annotated[str, Option("The intended purpose, if you do not know which product you need.")] = ""
+    location: Annotated[str, Option("Where you need it.")] = ""
+    budget: Annotated[str, Option("Budget, such as '1200 EUR'.")] = ""
     """An amount with its currency, such as "1200 EUR"."""
-    kind: str = ""
+    kind: Annotated[
+        str, Option("Ask for help or offer it, instead of requesting a product.", choices=("help", "offer"))
+    ] = ""
     """Either "help" to ask for help, "offer" to offer it, or empty for goods and services."""
 
 
 class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
-    """Withdraw a request for quotation (RFQ)."""
+    """Withdraw a request."""
 
     permission = Permission.PURCHASING_WRITE
-    rfq: str
+    rfq: Annotated[str, Argument("REQUEST")]
     """Its key or title."""
 
 

@@ -45,9 +45,7 @@ from coopnode.cli.context import json_option, with_examples
     "coopnode simulate --scenario random --nodes 1000 --seed 7",
     "coopnode simulate --scenario cost --nodes 200 --members 5000 --heads-per-day 24 --chart cost.svg",
 )
-def simulate(
-    scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool, as_json: bool, **overrides: Any
-) -> None:
+def simulate(scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool, **overrides: Any) -> None:
     """Simulate a co-op in virtual time using the real protocol.
 
     Exits with code 1 if a check fails.
@@ -75,7 +73,7 @@ def simulate(
         from coopnode.modules.simulator.chart import render_chart
 
         chart.write_text(render_chart(result, cluster), "utf-8")
-    if as_json:
+    if output.wants_json():
         output.print_json(result)
     else:
         from coopnode.modules.simulator.report import build_summary, build_table_rows

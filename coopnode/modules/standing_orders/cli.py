@@ -6,7 +6,8 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.order_actions import parse_sku_quantity
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.modules.standing_orders.rpc_schemas import (
     ChangeStandingOrder,
@@ -24,45 +25,14 @@ def standing_order() -> None:
     """Repeat a purchase every few weeks."""
 
 
-@standing_order.command("create")
-@click.argument("order")
-@click.option("--weeks", type=int, default=1, show_default=True, help="Weeks between orders.")
-@click.option("--next", "next_date", default="", help="Date of the next order, as YYYY-MM-DD.")
-@json_option
-@with_examples("coopnode standing-order create 2027-00012 --weeks 2 --next 2027-03-08")
-@pass_state
-def create(state: CliContext, order: str, *, weeks: int, next_date: str, as_json: bool) -> None:
-    """Repeat the purchase ORDER, with the others of its checkout."""
-    _print(state.execute(CreateStandingOrder(order, weeks, next_date)), as_json=as_json)
-
-
-@standing_order.command("list")
-@json_option
-@with_examples("coopnode standing-order list")
-@pass_state
-def list_standing_orders(state: CliContext, *, as_json: bool) -> None:
-    """List your standing orders at today's prices."""
-    _print(state.execute(ListStandingOrders()), as_json=as_json)
-
-
-@standing_order.command("edit")
+@add_command(standing_order, "edit", "7c1f flour=8 salt=0 --weeks 4")
 @click.argument("prefix", metavar="ID")
 @click.argument("items", nargs=-1)
 @click.option("--weeks", type=int, help="Weeks between orders.")
 @click.option("--next", "next_date", default="", help="Date of the next order, as YYYY-MM-DD.")
 @click.option("--seller", default="", help="Name of the seller of ITEMS, if there are several.")
-@json_option
-@with_examples("coopnode standing-order edit 7c1f flour=8 salt=0 --weeks 4")
-@pass_state
 def edit(
-    state: CliContext,
-    prefix: str,
-    items: tuple[str, ...],
-    *,
-    weeks: int | None,
-    next_date: str,
-    seller: str,
-    as_json: bool,
+    state: CliContext, prefix: str, items: tuple[str, ...], *, weeks: int | None, next_date: str, seller: str
 ) -> None:
     """Change the dates, or the quantities of ITEMS (SKU=QUANTITY; 0 removes)."""
     parts = _find(state, prefix).parts
@@ -72,13 +42,13 @@ def edit(
     quantities = [
         (min(sellers), sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)
     ]
-    _print(state.execute(EditStandingOrder(prefix, weeks, next_date, quantities)), as_json=as_json)
+    _print(state.execute(EditStandingOrder(prefix, weeks, next_date, quantities)))
 
 
 def _add_action(name: str, summary: str) -> None:
-    def change(state: CliContext, prefix: str, *, as_json: bool) -> None:
+    def change(state: CliContext, prefix: str) -> None:
         seen = _find(state, prefix).prices if name == "accept-prices" else ""
-        _print(state.execute(ChangeStandingOrder(prefix, name.replace("-", "_"), seen)), as_json=as_json)
+        _print(state.execute(ChangeStandingOrder(prefix, name.replace("-", "_"), seen)))
 
     change.__doc__ = summary
     command = json_option(with_examples(f"coopnode standing-order {name} 7c1f")(pass_state(change)))
@@ -99,10 +69,8 @@ def _find(state: CliContext, prefix: str) -> StandingOrderView:
     raise NotFoundError("There is no standing order '{id}'. It may have ended.", id=truncate_input(prefix))
 
 
-def _print(result: StandingOrderList | StandingOrderView, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(result)
-        return
+def _print(result: StandingOrderList | StandingOrderView) -> None:
+    output.exit_if_json(result)
     views = result.standing_orders if isinstance(result, StandingOrderList) else [result]
     for view in views:
         status = f"paused. {view.problem or ''}" if view.is_paused else f"next on {view.next_date}"
@@ -114,3 +82,7 @@ def _print(result: StandingOrderList | StandingOrderView, *, as_json: bool) -> N
             output.print_line(f"   {part.member_name}: {items}; {total}{consent} {part.delivery_date}".rstrip())
     if not views:
         output.print_line("No standing orders. Start one with `coopnode standing-order create`.")
+
+
+add_operation(standing_order, CreateStandingOrder, _print, "2027-00012 --weeks 2 --next 2027-03-08")
+add_operation(standing_order, ListStandingOrders, _print)

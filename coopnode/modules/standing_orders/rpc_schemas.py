@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import Quantity
@@ -78,19 +81,20 @@ class StandingOrderList(Struct):
 
 
 class ListStandingOrders(RpcRequest[StandingOrderList], tag="standing_order.list"):
-    """List this member's standing orders."""
+    """List your standing orders at today's prices."""
 
     permission = Permission.PURCHASING_READ
 
 
 class CreateStandingOrder(RpcRequest[StandingOrderView], tag="standing_order.create"):
-    """Repeat a purchase, together with the others of its checkout. A second call returns the same standing order."""
+    """Repeat the purchase ORDER, with the others of its checkout."""
 
     permission = Permission.PURCHASING_WRITE
+    # A second call returns the same standing order.
     order: str
     """An order number or ID prefix."""
-    interval_weeks: int = 1
-    next_date: str = ""
+    interval_weeks: Annotated[int, Option("Weeks between orders.", "--weeks", show_default=True)] = 1
+    next_date: Annotated[str, Option("Date of the next order, as YYYY-MM-DD.", "--next")] = ""
     """Empty for one interval from today."""
     prices: str = ""
     """The `prices` that the user saw. If they still hold, they are agreed instead of the purchase's totals."""

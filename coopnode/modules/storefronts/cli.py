@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import time
+from typing import Any
 
 import click
 
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import ListingSchema
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
+    CommissionList,
+    CommissionPayment,
     CommissionSummary,
     GetEmbedSnippet,
     GetStorefront,
@@ -34,6 +38,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetStorefront,
     StorefrontItemView,
 )
+from coopnode.modules.storefronts.schemas import StorefrontListResponse
 from coopnode.node.https.addresses import parse_origin
 
 HIDDEN_REASONS = {
@@ -74,35 +79,24 @@ def license_group() -> None:
 # Storefronts
 
 
-@storefront.command("set")
+@add_command(storefront, "set", "'Corner' --text 'Everything for bakers' --color '#8a5a10'")
 @click.argument("name")
 @click.option("--text", help="Introduction shown at the top.")
 @click.option("--color", help="Theme color, such as '#12654a'; '' for none.")
 @click.option("--domain", help="Own domain, whose DNS record points to this node; '' for none.")
 @click.option("--storefront", "key", default="", help="URL slug of an existing storefront to update.")
-@json_option
-@with_examples("coopnode storefront set 'Corner' --text 'Everything for bakers' --color '#8a5a10'")
-@pass_state
-def set_storefront(
-    state: CliContext, name: str, text: str | None, color: str | None, domain: str | None, key: str, *, as_json: bool
-) -> None:
+def set_storefront(state: CliContext, name: str, key: str, **fields: Any) -> None:
     """Create or update the storefront NAME."""
-    result = state.execute(SetStorefront(name, key, text=text, color=color, domain=domain))
-    output.print_published(result, f"'{name}' is available on your node at /shop/{result.key}.", as_json=as_json)
+    result = state.execute(SetStorefront(name, key, **fields))
+    output.print_published(result, f"'{name}' is available on your node at /shop/{result.key}.")
 
 
-@storefront.command("embed")
+@add_command(storefront, "embed", "corner --allow https://blog.example", "corner --product Mill FLOUR-1")
 @click.argument("key", metavar="STOREFRONT")
 @click.option("--allow", multiple=True, metavar="SITE", help="Let this site embed the storefront. Repeatable.")
 @click.option("--revoke", multiple=True, metavar="SITE", help="Stop this site from embedding it. Repeatable.")
 @click.option("--section", default="", help="Embed only this section.")
 @click.option("--product", nargs=2, metavar="MEMBER SKU", help="Embed only this product.")
-@json_option
-@with_examples(
-    "coopnode storefront embed corner --allow https://blog.example",
-    "coopnode storefront embed corner --product Mill FLOUR-1",
-)
-@pass_state
 def embed_storefront(
     state: CliContext,
     key: str,
@@ -110,8 +104,6 @@ def embed_storefront(
     revoke: tuple[str, ...],
     section: str,
     product: tuple[str, str] | None,
-    *,
-    as_json: bool,
 ) -> None:
     """Print the HTML that shows STOREFRONT on another site."""
     running = read_runtime_info(state.data_dir)
@@ -121,40 +113,18 @@ def embed_storefront(
         origins = {*snippet.origins, *map(parse_origin, allow)} - set(map(parse_origin, revoke))
         state.execute(SetStorefront(storefront=key, embed_origins=tuple(origins)))
         snippet = state.execute(request)
-    if as_json:
-        output.print_json(snippet)
-        return
+    output.exit_if_json(snippet)
     click.echo(snippet.html)
     sites = ", ".join(snippet.origins) or "none yet; name yours with `--allow https://blog.example`"
     click.echo(f"Allowed sites: {sites}", err=True)
 
 
-@storefront.command("list")
-@json_option
-@with_examples("coopnode storefront list")
-@pass_state
-def list_storefronts(state: CliContext, *, as_json: bool) -> None:
-    """List your storefronts."""
-    result = state.execute(ListStorefronts())
-    if as_json:
-        output.print_json(result)
-    elif result.storefronts:
-        output.print_table(("storefront", "name"), [(entry.key, entry.name) for entry in result.storefronts])
-    else:
-        output.print_line("No storefronts yet. Create one with `coopnode storefront set NAME`.")
-
-
-@storefront.command("show")
+@add_command(storefront, "show", "corner")
 @click.argument("key", metavar="STOREFRONT")
-@json_option
-@with_examples("coopnode storefront show corner")
-@pass_state
-def show_storefront(state: CliContext, key: str, *, as_json: bool) -> None:
+def show_storefront(state: CliContext, key: str) -> None:
     """Show the statistics and items of STOREFRONT, including hidden ones."""
     result = state.execute(GetStorefront(key))
-    if as_json:
-        output.print_json(result)
-        return
+    output.exit_if_json(result)
     if status := result.domain_status:
         output.print_line(
             f"Domain {result.storefront.domain}: {status.state.replace('_', ' ')}. {status.problem or ''}"
@@ -185,20 +155,14 @@ def show_storefront(state: CliContext, key: str, *, as_json: bool) -> None:
         output.print_line(f"No sections yet. Add one with `coopnode storefront section set {key} NAME`.")
 
 
-@storefront.command("remove")
-@click.argument("key", metavar="STOREFRONT")
-@json_option
-@with_examples("coopnode storefront remove corner")
-@pass_state
-def remove_storefront(state: CliContext, key: str, *, as_json: bool) -> None:
-    """Remove STOREFRONT. Your products are unaffected."""
-    output.print_published(state.execute(RemoveStorefront(key)), f"Removed '{key}'.", as_json=as_json)
-
-
 # Sections and items
 
 
-@section_group.command("set")
+@add_command(
+    section_group,
+    "set",
+    "coopnode storefront section set corner 'For your first loaf' --text 'Everything you need' --bundle",
+)
 @click.argument("key", metavar="STOREFRONT")
 @click.argument("name")
 @click.option("--text", help="Description of the section.")
@@ -206,98 +170,48 @@ def remove_storefront(state: CliContext, key: str, *, as_json: bool) -> None:
 @click.option("--bundle/--no-bundle", "is_bundle", default=None, help="Whether the items are bought together.")
 @click.option("--accessory-for", nargs=2, metavar="MEMBER SKU", help="Show the items as accessories for this product.")
 @click.option("--alternative-to", nargs=2, metavar="MEMBER SKU", help="Show the items as alternatives to this product.")
-@json_option
-@with_examples("coopnode storefront section set corner 'For your first loaf' --text 'Everything you need' --bundle")
-@pass_state
 def set_section(
     state: CliContext,
     key: str,
     name: str,
     *,
-    text: str | None,
-    position: int | None,
-    is_bundle: bool | None,
     accessory_for: tuple[str, str] | None,
     alternative_to: tuple[str, str] | None,
-    as_json: bool,
+    **fields: Any,
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
     request = SetSection(
         storefront=key,
         name=name,
-        text=text,
-        position=position,
-        is_bundle=is_bundle,
         related_listing=alternative_to or accessory_for,
         relation="alternative" if alternative_to else "accessory",
+        **fields,
     )
-    output.print_published(state.execute(request), f"Saved section '{name}'.", as_json=as_json)
-
-
-@section_group.command("remove")
-@click.argument("key", metavar="STOREFRONT")
-@click.argument("section")
-@json_option
-@with_examples("coopnode storefront section remove corner 'For your first loaf'")
-@pass_state
-def remove_section(state: CliContext, key: str, section: str, *, as_json: bool) -> None:
-    """Remove SECTION from STOREFRONT."""
-    output.print_published(state.execute(RemoveSection(key, section)), f"Removed '{section}'.", as_json=as_json)
-
-
-@item_group.command("add")
-@click.argument("key", metavar="STOREFRONT")
-@click.argument("section")
-@click.argument("member")
-@click.argument("sku")
-@click.option("--note", default="", help="Your own description of the product.")
-@click.option("--quantity", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity.")
-@json_option
-@with_examples("coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --note 'Stone ground'")
-@pass_state
-def add_item(
-    state: CliContext, key: str, section: str, member: str, sku: str, *, note: str, quantity: int, as_json: bool
-) -> None:
-    """Add the product SKU of MEMBER to a section.
-
-    Other members' products require a license.
-    """
-    result = state.execute(AddSectionItem(key, section, member, sku, quantity, note))
-    output.print_published(result, f"Added '{sku}' to '{section}'.", as_json=as_json)
-
-
-@item_group.command("remove")
-@click.argument("key", metavar="STOREFRONT")
-@click.argument("section")
-@click.argument("member")
-@click.argument("sku")
-@json_option
-@with_examples("coopnode storefront item remove corner 'For your first loaf' 'The Mill' w1")
-@pass_state
-def remove_item(state: CliContext, key: str, section: str, member: str, sku: str, *, as_json: bool) -> None:
-    """Remove the product SKU of MEMBER from a section."""
-    result = state.execute(RemoveSectionItem(key, section, member, sku))
-    output.print_published(result, f"Removed '{sku}' from '{section}'.", as_json=as_json)
+    output.print_published(state.execute(request), f"Saved section '{name}'.")
 
 
 # Licenses
 
 
-@license_group.command("request")
+@add_command(
+    license_group, "request", "coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'"
+)
 @click.argument("member")
 @click.option("--storefront", "key", default="", help="The storefront that will show the products. Default: the first.")
 @click.option("--text", default="", help="Message to the seller.")
-@json_option
-@with_examples("coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'")
-@pass_state
-def request_license(state: CliContext, member: str, key: str, text: str, *, as_json: bool) -> None:
+def request_license(state: CliContext, member: str, key: str, text: str) -> None:
     """Request a license to show MEMBER's products."""
     seller = state.execute(RequestLicense(member, key, text))
     message = f"Request sent to {seller.member_name}. Check its status with `coopnode storefront license list`."
-    _print_result(seller, message, as_json=as_json)
+    _print_result(seller, message)
 
 
-@license_group.command("grant")
+@add_command(
+    license_group,
+    "grant",
+    "coopnode storefront license grant --commission 8 --category 'Food > Bread'",
+    "coopnode storefront license grant 'Corner Shop'",
+)
 @click.argument("members", nargs=-1)
 @click.option("--commission", default="0", show_default=True, help="Commission as a percentage of the price.")
 @click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
@@ -308,25 +222,7 @@ def request_license(state: CliContext, member: str, key: str, text: str, *, as_j
 )
 @click.option("--duration", metavar="TIME", help="Duration, such as 1y. Default: until revoked.")
 @click.option("--name", default="", help="Name of the license. Reusing a name replaces that license.")
-@json_option
-@with_examples(
-    "coopnode storefront license grant --commission 8 --category 'Food > Bread'",
-    "coopnode storefront license grant 'Corner Shop'",
-)
-@pass_state
-def grant_license(
-    state: CliContext,
-    members: tuple[str, ...],
-    *,
-    commission: str,
-    category: str,
-    tag: str,
-    skus: tuple[str, ...],
-    countries: tuple[str, ...],
-    duration: str | None,
-    name: str,
-    as_json: bool,
-) -> None:
+def grant_license(state: CliContext, *, commission: str, duration: str | None, **fields: Any) -> None:
     """License your products to the storefronts of MEMBERS.
 
     Without MEMBERS, the license applies to all members.
@@ -334,57 +230,24 @@ def grant_license(
     from coopnode.governance import parsing as governance_parsing
 
     request = GrantLicense(
-        name=name,
-        members=members,
         commission_bp=governance_parsing.parse_percentage(commission),
-        category=category,
-        tag=tag,
-        skus=skus,
-        countries=countries,
         until_ms=int(time.time() * 1_000) + governance_parsing.parse_duration(duration) if duration else None,
+        **fields,
     )
     result = state.execute(request)
-    output.print_published(result, f"Granted the license '{result.name}'.", as_json=as_json)
+    output.print_published(result, f"Granted the license '{result.name}'.")
 
 
-@license_group.command("revoke")
-@click.argument("name")
-@json_option
-@with_examples("coopnode storefront license revoke 'Corner Shop'")
-@pass_state
-def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Revoke the license NAME.
-
-    Commission is still due on existing quotes.
-    """
-    output.print_published(state.execute(RevokeLicense(name)), f"Revoked the license '{name}'.", as_json=as_json)
-
-
-@license_group.command("reject")
-@click.argument("member")
-@click.argument("reason")
-@json_option
-@with_examples("coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'")
-@pass_state
-def reject_license_request(state: CliContext, member: str, reason: str, *, as_json: bool) -> None:
-    """Reject MEMBER's license request with a REASON."""
-    _print_result(state.execute(RejectLicenseRequest(member, reason)), "Your response was sent.", as_json=as_json)
-
-
-@license_group.command("list")
-@json_option
-@with_examples("coopnode storefront license list")
-@pass_state
-def list_licenses(state: CliContext, *, as_json: bool) -> None:
+@add_command(license_group, "list", "coopnode storefront license list")
+def list_licenses(state: CliContext) -> None:
     """List granted licenses and pending requests."""
     result = state.execute(ListLicenses())
-    if as_json:
-        output.print_json(result)
-        return
-    if result.licenses:
-        output.print_table(("license", "for", ">commission", "scope"), map(_format_license_row, result.licenses))
-    else:
-        output.print_line("No licenses granted. Grant one with `coopnode storefront license grant`.")
+    output.exit_if_json(result)
+    output.print_table(
+        ("license", "for", ">commission", "scope"),
+        map(_format_license_row, result.licenses),
+        empty="No licenses granted. Grant one with `coopnode storefront license grant`.",
+    )
     for request in result.incoming_requests:
         output.print_line(f"{request.member_name} requests a license. {request.text}")
     for request in result.outgoing_requests:
@@ -393,19 +256,22 @@ def list_licenses(state: CliContext, *, as_json: bool) -> None:
         output.print_line(f"{request.member_name} {status}")
 
 
+def _print_storefronts(result: StorefrontListResponse) -> None:
+    output.print_table(
+        ("storefront", "name"),
+        [(entry.key, entry.name) for entry in result.storefronts],
+        empty="No storefronts yet. Create one with `coopnode storefront set NAME`.",
+    )
+
+
+def _print_named_member(result: NamedMember) -> None:
+    _print_result(result, "Your response was sent.")
+
+
 # Commissions
 
 
-@storefront.command("earnings")
-@json_option
-@with_examples("coopnode storefront earnings")
-@pass_state
-def show_commissions(state: CliContext, *, as_json: bool) -> None:
-    """Show commissions earned and owed, by month and member."""
-    result = state.execute(ListCommissions())
-    if as_json:
-        output.print_json(result)
-        return
+def _print_commissions(result: CommissionList) -> None:
     columns = ("month", "member", ">orders", ">pending", ">due", ">on statement", ">paid", ">outstanding")
     for summaries, title in ((result.earned, "Commission earned:"), (result.owed, "Commission owed:")):
         if summaries:
@@ -415,27 +281,16 @@ def show_commissions(state: CliContext, *, as_json: bool) -> None:
         output.print_line("No commissions yet.")
 
 
-@storefront.command("mark-paid")
-@click.argument("member")
-@click.option("--owed", is_flag=True, help="Record a payment from you to MEMBER instead.")
-@json_option
-@with_examples("coopnode storefront mark-paid 'The Mill'")
-@pass_state
-def mark_commission_paid(state: CliContext, member: str, *, owed: bool, as_json: bool) -> None:
-    """Record that MEMBER has paid all commission due."""
-    _print_result(
-        state.execute(MarkCommissionsPaid(member, owed)), "Recorded. Nothing is outstanding.", as_json=as_json
-    )
+def _print_commission_payment(result: CommissionPayment) -> None:
+    _print_result(result, "Recorded. Nothing is outstanding.")
 
 
 # Output
 
 
-def _print_result(result: NamedMember, message: str, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(result)
-    else:
-        output.print_line(message)
+def _print_result(result: NamedMember, message: str) -> None:
+    output.exit_if_json(result)
+    output.print_line(message)
 
 
 def _format_item_row(item: StorefrontItemView[ListingSchema]) -> tuple[str, ...]:
@@ -455,3 +310,36 @@ def _format_license_row(terms: LicenseView) -> tuple[str, ...]:
 def _format_commission_row(row: CommissionSummary) -> tuple[str, ...]:
     amounts = (amount.text for amount in (row.pending, row.due, row.on_statement, row.paid, row.outstanding))
     return f"{row.month // 100}-{row.month % 100:02}", row.member_name, str(row.order_count), *amounts
+
+
+add_operation(storefront, ListStorefronts, _print_storefronts)
+add_operation(storefront, RemoveStorefront, "Removed '{storefront}'.", "corner")
+add_operation(
+    section_group,
+    RemoveSection,
+    "Removed '{section}'.",
+    "coopnode storefront section remove corner 'For your first loaf'",
+)
+add_operation(
+    item_group,
+    AddSectionItem,
+    "Added '{sku}' to '{section}'.",
+    "coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --note 'Stone ground'",
+)
+add_operation(
+    item_group,
+    RemoveSectionItem,
+    "Removed '{sku}' from '{section}'.",
+    "coopnode storefront item remove corner 'For your first loaf' 'The Mill' w1",
+)
+add_operation(
+    license_group, RevokeLicense, "Revoked the license '{name}'.", "coopnode storefront license revoke 'Corner Shop'"
+)
+add_operation(
+    license_group,
+    RejectLicenseRequest,
+    _print_named_member,
+    "coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'",
+)
+add_operation(storefront, ListCommissions, _print_commissions)
+add_operation(storefront, MarkCommissionsPaid, _print_commission_payment, "'The Mill'")

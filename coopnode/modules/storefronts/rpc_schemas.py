@@ -6,12 +6,13 @@ In requests, `storefront` is a URL slug, `section` a section's name or key, and 
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Generic, TypeVar
+from typing import Annotated, Generic, TypeVar
 
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import ListingSchema, PriceSchema
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
@@ -101,7 +102,7 @@ class SavedKey(PublishResult):
 
 
 class ListStorefronts(RpcRequest[StorefrontListResponse], tag="storefront.list"):
-    """List this member's storefronts."""
+    """List your storefronts."""
 
     permission = Permission.MARKETING_READ
 
@@ -144,7 +145,7 @@ class GetEmbedSnippet(RpcRequest[EmbedSnippet], tag="storefront.embed"):
 
 
 class RemoveStorefront(RpcRequest[PublishResult], tag="storefront.remove"):
-    """Remove a storefront and its sections."""
+    """Remove STOREFRONT. Your products are unaffected."""
 
     permission = Permission.PRODUCTS_WRITE
     storefront: str
@@ -172,7 +173,7 @@ class SetSection(RpcRequest[SavedKey], tag="storefront.section.set"):
 
 
 class RemoveSection(RpcRequest[PublishResult], tag="storefront.section.remove"):
-    """Remove a section from a storefront."""
+    """Remove SECTION from STOREFRONT."""
 
     permission = Permission.PRODUCTS_WRITE
     storefront: str
@@ -180,19 +181,22 @@ class RemoveSection(RpcRequest[PublishResult], tag="storefront.section.remove"):
 
 
 class AddSectionItem(RpcRequest[SavedKey], tag="storefront.item.add"):
-    """Add a listing to a storefront section, or update its quantity and note."""
+    """Add the product SKU of MEMBER to a section.
+
+    Other members' products require a license.
+    """
 
     permission = Permission.PRODUCTS_WRITE
     storefront: str
     section: str
     member: str
     sku: str
-    quantity: int = 1
-    note: str = ""
+    quantity: Annotated[int, Option("Suggested quantity.", limits=(1, 100_000), show_default=True)] = 1
+    note: Annotated[str, Option("Your own description of the product.")] = ""
 
 
 class RemoveSectionItem(RpcRequest[SavedKey], tag="storefront.item.remove"):
-    """Remove a listing from a storefront section."""
+    """Remove the product SKU of MEMBER from a section."""
 
     permission = Permission.PRODUCTS_WRITE
     storefront: str
@@ -270,7 +274,10 @@ class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
 
 
 class RevokeLicense(RpcRequest[PublishResult], tag="storefront.license.revoke"):
-    """Revoke a storefront license. Commissions on existing quotes remain due."""
+    """Revoke the license NAME.
+
+    Commission is still due on existing quotes.
+    """
 
     permission = Permission.PRODUCTS_WRITE
     name: str
@@ -287,7 +294,7 @@ class RequestLicense(RpcRequest[NamedMember], tag="storefront.license.request"):
 
 
 class RejectLicenseRequest(RpcRequest[NamedMember], tag="storefront.license.reject"):
-    """Reject a member's license request."""
+    """Reject MEMBER's license request with a REASON."""
 
     permission = Permission.PRODUCTS_WRITE
     member: str
@@ -326,15 +333,15 @@ class CommissionPayment(NamedMember):
 
 
 class ListCommissions(RpcRequest[CommissionList], tag="storefront.earnings"):
-    """List commissions earned and owed."""
+    """Show commissions earned and owed, by month and member."""
 
     permission = Permission.MARKETING_READ
 
 
 class MarkCommissionsPaid(RpcRequest[CommissionPayment], tag="storefront.mark_paid"):
-    """Mark all commissions due from a member as paid."""
+    """Record that MEMBER has paid all commission due."""
 
     permission = Permission.PAYMENTS_WRITE
     member: str
-    owed: bool = False
+    owed: Annotated[bool, Option("Record a payment from you to MEMBER instead.")] = False
     """Mark those due to the member instead."""

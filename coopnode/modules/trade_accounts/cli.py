@@ -7,13 +7,15 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, F, add_command, json_option, pass_state, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
     ApplyToSuppliers,
     CustomerView,
     DecideCustomerMove,
     GetCustomer,
+    InvoiceRunResult,
     IssueMonthlyInvoice,
     ListCustomers,
     ListSuppliers,
@@ -32,28 +34,6 @@ def customer() -> None:
 
     CUSTOMER is a name or the start of an ID.
     """
-
-
-@customer.command("list")
-@click.option(
-    "--status", type=click.Choice(["pending", "approved", "suspended", "declined", "overdue"]), help="Filter."
-)
-@json_option
-@with_examples("coopnode customer list", "coopnode customer list --status overdue")
-@pass_state
-def list_customers(state: CliContext, *, status: str | None, as_json: bool) -> None:
-    """List applications and customers with their balances."""
-    _print_accounts(state.execute(ListCustomers(status or "")), is_seller=True, as_json=as_json)
-
-
-@customer.command("show")
-@click.argument("name", metavar="CUSTOMER")
-@json_option
-@with_examples('coopnode customer show "Corner Cafe"')
-@pass_state
-def show_customer(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Show a customer's application, terms and open invoices."""
-    _print_customer(state.execute(GetCustomer(name)), as_json=as_json)
 
 
 def _terms_options(function: F) -> F:
@@ -84,96 +64,65 @@ def _terms_options(function: F) -> F:
 @_terms_options
 @with_examples('coopnode customer approve "Corner Cafe" --credit-limit 2000 --days 14 --monthly')
 @pass_state
-def approve_customer(state: CliContext, /, name: str, *, as_json: bool, **terms: Any) -> None:
+def approve_customer(state: CliContext, /, name: str, **terms: Any) -> None:
     """Approve an application, lift a suspension, or open an account for a member."""
-    _print_customer(state.execute(SetCustomerTerms(name, "approved", **terms)), as_json=as_json)
+    _print_customer(state.execute(SetCustomerTerms(name, "approved", **terms)))
 
 
 @customer.command("set")
 @_terms_options
 @with_examples('coopnode customer set "Corner Cafe" --price-list Restaurants')
 @pass_state
-def set_terms(state: CliContext, /, name: str, *, as_json: bool, **terms: Any) -> None:
+def set_terms(state: CliContext, /, name: str, **terms: Any) -> None:
     """Change a customer's terms. Orders that are already placed keep theirs."""
-    _print_customer(state.execute(SetCustomerTerms(name, **terms)), as_json=as_json)
+    _print_customer(state.execute(SetCustomerTerms(name, **terms)))
 
 
-@customer.command("suspend")
+@add_command(customer, "suspend", '"Corner Cafe" --note "Invoice 2027-00012 is overdue."')
 @click.argument("name", metavar="CUSTOMER")
 @_note_option
-@json_option
-@with_examples('coopnode customer suspend "Corner Cafe" --note "Invoice 2027-00012 is overdue."')
-@pass_state
-def suspend_customer(state: CliContext, name: str, *, note: str, as_json: bool) -> None:
+def suspend_customer(state: CliContext, name: str, *, note: str) -> None:
     """Stop a customer from ordering on account."""
-    _print_customer(state.execute(SetCustomerTerms(name, "suspended", note=note)), as_json=as_json)
+    _print_customer(state.execute(SetCustomerTerms(name, "suspended", note=note)))
 
 
-@customer.command("decline")
+@add_command(customer, "decline", '"Corner Cafe"')
 @click.argument("name", metavar="CUSTOMER")
 @_note_option
-@json_option
-@with_examples('coopnode customer decline "Corner Cafe"')
-@pass_state
-def decline_customer(state: CliContext, name: str, *, note: str, as_json: bool) -> None:
+def decline_customer(state: CliContext, name: str, *, note: str) -> None:
     """Decline an application or close a settled account. Its data is erased after 90 days."""
-    _print_customer(state.execute(SetCustomerTerms(name, "declined", note=note)), as_json=as_json)
+    _print_customer(state.execute(SetCustomerTerms(name, "declined", note=note)))
 
 
-@customer.command("move")
+@add_command(customer, "move", '"Corner Cafe" bakery')
 @click.argument("name", metavar="CUSTOMER")
 @click.argument("site")
 @click.option("--refuse", is_flag=True, help="Keep the account where it is.")
-@json_option
-@with_examples('coopnode customer move "Corner Cafe" bakery')
-@pass_state
-def decide_move(state: CliContext, name: str, site: str, *, refuse: bool, as_json: bool) -> None:
+def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> None:
     """Confirm a requested move to the member's SITE.
 
     Anyone with an export of the company's account can request one, so first ask a contact whom you know.
     """
-    _print_customer(state.execute(DecideCustomerMove(name, site, not refuse)), as_json=as_json)
+    _print_customer(state.execute(DecideCustomerMove(name, site, not refuse)))
 
 
-@customer.command("top-up")
+@add_command(customer, "top-up", '"Corner Cafe" 500')
 @click.argument("name", metavar="CUSTOMER")
 @click.argument("amount")
 @_reference_option
-@json_option
-@with_examples('coopnode customer top-up "Corner Cafe" 500')
-@pass_state
-def top_up(state: CliContext, name: str, amount: str, *, reference: str, as_json: bool) -> None:
+def top_up(state: CliContext, name: str, amount: str, *, reference: str) -> None:
     """Record an advance payment. It pays the customer's orders on account, oldest first."""
-    _print_customer(state.execute(AddPrepaidCredit(name, amount, reference=reference)), as_json=as_json)
+    _print_customer(state.execute(AddPrepaidCredit(name, amount, reference=reference)))
 
 
-@customer.command("pay-back")
+@add_command(customer, "pay-back", '"Corner Cafe" 120.50')
 @click.argument("name", metavar="CUSTOMER")
 @click.argument("amount")
 @_reference_option
-@json_option
-@with_examples('coopnode customer pay-back "Corner Cafe" 120.50')
-@pass_state
-def pay_back(state: CliContext, name: str, amount: str, *, reference: str, as_json: bool) -> None:
+def pay_back(state: CliContext, name: str, amount: str, *, reference: str) -> None:
     """Record that you have paid back unused prepaid credit."""
     request = AddPrepaidCredit(name, amount, is_repayment=True, reference=reference)
-    _print_customer(state.execute(request), as_json=as_json)
-
-
-@customer.command("invoice")
-@click.argument("name", metavar="CUSTOMER")
-@json_option
-@with_examples('coopnode customer invoice "Corner Cafe"')
-@pass_state
-def issue_invoice(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Issue the monthly invoice now. Otherwise it is issued on the first of the next month."""
-    result = state.execute(IssueMonthlyInvoice(name))
-    if as_json:
-        output.print_json(result)
-        return
-    output.print_line(f"Issued invoice {', '.join(result.numbers)}.")
-    for problem in result.problems:
-        output.print_note(str(problem))
+    _print_customer(state.execute(request))
 
 
 @click.group("supplier")
@@ -182,30 +131,26 @@ def supplier() -> None:
     """Apply for trade accounts and see what you owe."""
 
 
-@supplier.command("apply")
-@click.argument("sellers", nargs=-1, required=True)
-@click.option("--text", default="", help="A message to the sellers, such as the terms that you ask for.")
-@json_option
-@with_examples('coopnode supplier apply bakery mill --text "About 400 EUR a month."')
-@pass_state
-def apply(state: CliContext, sellers: tuple[str, ...], *, text: str, as_json: bool) -> None:
-    """Apply to SELLERS with the name, address and VAT ID in your invoice settings."""
-    _print_accounts(state.execute(ApplyToSuppliers(sellers, text)), is_seller=False, as_json=as_json)
+def _print_customers(result: TradeAccountList) -> None:
+    _print_accounts(result, is_seller=True)
 
 
-@supplier.command("list")
-@json_option
-@with_examples("coopnode supplier list")
-@pass_state
-def list_suppliers(state: CliContext, *, as_json: bool) -> None:
-    """List your trade accounts with their balances."""
-    _print_accounts(state.execute(ListSuppliers()), is_seller=False, as_json=as_json)
+def _print_issued(result: InvoiceRunResult) -> None:
+    output.print_line(f"Issued invoice {', '.join(result.numbers)}.")
+    for problem in result.problems:
+        output.print_note(str(problem))
 
 
-def _print_accounts(result: TradeAccountList, *, is_seller: bool, as_json: bool) -> None:
-    if as_json:
-        output.print_json(result)
-        return
+def _print_trade_account_list(result: TradeAccountList) -> None:
+    _print_accounts(result, is_seller=False)
+
+
+def _print_suppliers(result: TradeAccountList) -> None:
+    _print_accounts(result, is_seller=False)
+
+
+def _print_accounts(result: TradeAccountList, *, is_seller: bool) -> None:
+    output.exit_if_json(result)
     amounts = ("balance", "overdue", "prepaid", "available")
     rows = [
         (
@@ -215,16 +160,11 @@ def _print_accounts(result: TradeAccountList, *, is_seller: bool, as_json: bool)
         )
         for view in result.accounts
     ]
-    if rows:
-        output.print_table(("ID", "name", "status", *(f">{name}" for name in amounts)), rows)
-    else:
-        output.print_line("No trade accounts.")
+    output.print_table(("ID", "name", "status", *(f">{name}" for name in amounts)), rows, empty="No trade accounts.")
 
 
-def _print_customer(view: CustomerView, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(view)
-        return
+def _print_customer(view: CustomerView) -> None:
+    output.exit_if_json(view)
     address, terms = view.address, view.terms
     fields: dict[str, object] = {
         "Customer": f"{view.name} ({view.customer[:8]})",
@@ -255,3 +195,10 @@ def _print_customer(view: CustomerView, *, as_json: bool) -> None:
             for row in terms.invoices
         ]
         output.print_table(("invoice", "due", ">open", "status"), rows)
+
+
+add_operation(customer, ListCustomers, _print_customers, "", "--status overdue")
+add_operation(customer, GetCustomer, _print_customer, '"Corner Cafe"')
+add_operation(customer, IssueMonthlyInvoice, _print_issued, '"Corner Cafe"')
+add_operation(supplier, ApplyToSuppliers, _print_trade_account_list, 'bakery mill --text "About 400 EUR a month."')
+add_operation(supplier, ListSuppliers, _print_suppliers)

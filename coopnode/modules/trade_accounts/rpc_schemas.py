@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.schemas import PostalAddress
@@ -105,16 +108,16 @@ class InvoiceRunResult(Struct):
 
 
 class ListCustomers(RpcRequest[TradeAccountList], tag="customer.list"):
-    """List this member's business customers."""
+    """List applications and customers with their balances."""
 
     permission = Permission.INVOICES_READ
-    status: str = ""
+    status: Annotated[str, Option("Filter.", choices=("pending", "approved", "suspended", "declined", "overdue"))] = ""
     """A status, `overdue`, or empty for all."""
     query: str = ""
 
 
 class GetCustomer(RpcRequest[CustomerView], tag="customer.show"):
-    """Show a customer, given by name or by the start of their ID."""
+    """Show a customer's application, terms and open invoices."""
 
     permission = Permission.INVOICES_READ
     customer: str
@@ -161,21 +164,21 @@ class AddPrepaidCredit(RpcRequest[CustomerView], tag="customer.credit"):
 
 
 class IssueMonthlyInvoice(RpcRequest[InvoiceRunResult], tag="customer.invoice"):
-    """Issue a customer's collective invoice now, for everything that has been shipped."""
+    """Issue the monthly invoice now. Otherwise it is issued on the first of the next month."""
 
     permission = Permission.INVOICES_WRITE
     customer: str
 
 
 class ListSuppliers(RpcRequest[TradeAccountList], tag="supplier.list"):
-    """List this member's trade accounts with other members."""
+    """List your trade accounts with their balances."""
 
     permission = Permission.PURCHASING_READ
 
 
 class ApplyToSuppliers(RpcRequest[TradeAccountList], tag="supplier.apply"):
-    """Apply for trade accounts with the details in this member's invoice settings."""
+    """Apply to SELLERS with the name, address and VAT ID in your invoice settings."""
 
     permission = Permission.PURCHASING_WRITE
     sellers: tuple[str, ...]
-    text: str = ""
+    text: Annotated[str, Option("A message to the sellers, such as the terms that you ask for.")] = ""

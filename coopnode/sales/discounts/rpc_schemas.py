@@ -37,7 +37,7 @@ class DiscountList(PublishResult):
 
 
 class ListDiscounts(RpcRequest[DiscountList], tag="discount.list"):
-    """List the discounts that this member gives and receives."""
+    """List the discounts you give and receive."""
 
     permission = Permission.MARKETING_READ
 

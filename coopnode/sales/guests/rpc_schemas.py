@@ -39,7 +39,7 @@ class GuestSettingsView(Struct):
 
 
 class GetGuestSettings(RpcRequest[GuestSettingsView], tag="guest.show"):
-    """Return this seller's guest limits and blocked buyers."""
+    """Show your limits and the blocked buyers."""
 
     permission = Permission.SETTINGS_READ
 
@@ -75,7 +75,10 @@ class ErasedGuestData(Struct):
 
 
 class EraseGuestData(RpcRequest[ErasedGuestData], tag="guest.erase"):
-    """Erase the checkouts, goal rooms and reports for which a guest entered this email address on this site."""
+    """Erase the checkouts, goal rooms and reports of the guest who entered EMAIL on your site.
+
+    Orders that are not accepted yet are canceled. Your own sales records and invoices are kept.
+    """
 
     permission = Permission.SETTINGS_WRITE
     email: str

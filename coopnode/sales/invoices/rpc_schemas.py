@@ -77,7 +77,7 @@ class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
 
 
 class GetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.show"):
-    """Return the invoice settings."""
+    """Show your invoice settings."""
 
     permission = Permission.INVOICES_READ
 

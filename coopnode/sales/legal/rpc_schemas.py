@@ -41,7 +41,7 @@ class WithdrawalView(Struct, kw_only=True):
 
 
 class ListLegalTexts(RpcRequest[LegalTextList], tag="legal.list"):
-    """List this member's legal texts."""
+    """List your legal texts."""
 
     permission = Permission.SETTINGS_READ
 

@@ -6,12 +6,13 @@ it defaults to the side that this member is on. Amounts are None until there is 
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any
 
 from msgspec import Struct, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
@@ -321,7 +322,7 @@ class GetSalesSummary(RpcRequest[SalesSummary], tag="order.summary"):
 
 
 class GetOrder(RpcRequest[OrderView], tag="order.show"):
-    """Return an order."""
+    """Show an order with its lines, shipments and history."""
 
     permission = Permission.ORDERS_READ
     order: str
@@ -404,11 +405,11 @@ class CustomerErasure(Struct):
 
 
 class EraseCustomerData(RpcRequest[CustomerErasure], tag="order.erase"):
-    """Erase an order's customer name and address. Its items, signatures and invoices are kept."""
+    """Erase an order's customer details, keeping its items and invoices."""
 
     permission = Permission.SETTINGS_WRITE
     order: str
-    force: bool = False
+    force: Annotated[bool, Option("Erase even if the order has yet to be shipped.")] = False
     """Erase even if the order has yet to be shipped."""
 
 

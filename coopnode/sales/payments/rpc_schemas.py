@@ -52,7 +52,7 @@ class PaymentMethodList(PublishResult):
 
 
 class ListPaymentMethods(RpcRequest[PaymentMethodList], tag="payment.list"):
-    """List this member's payment methods."""
+    """List your payment methods, and any problems with card payments."""
 
     permission = Permission.PAYMENTS_READ
 

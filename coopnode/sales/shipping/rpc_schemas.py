@@ -32,7 +32,7 @@ class ShippingMethodList(PublishResult):
 
 
 class ListShippingMethods(RpcRequest[ShippingMethodList], tag="shipping.list"):
-    """List this member's shipping methods."""
+    """List your shipping methods."""
 
     permission = Permission.SETTINGS_READ
 
@@ -102,7 +102,7 @@ class DeliveryDaysList(PublishResult):
 
 
 class ListDeliveryDays(RpcRequest[DeliveryDaysList], tag="delivery_days.list"):
-    """List this member's delivery and pickup days with their bookings."""
+    """List your schedules and the orders booked on the coming days."""
 
     permission = Permission.SETTINGS_READ
 
@@ -129,7 +129,7 @@ class SetDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.set"):
 
 
 class RemoveDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.remove"):
-    """Offer a shipping method without fixed days again."""
+    """Offer METHOD without fixed days again."""
 
     permission = Permission.SETTINGS_WRITE
     method: str

@@ -25,7 +25,7 @@ class TaxRateList(PublishResult):
 
 
 class ListTaxRates(RpcRequest[TaxRateList], tag="tax.list"):
-    """List this member's tax rates by destination."""
+    """List your tax rates by destination."""
 
     permission = Permission.INVOICES_READ
 

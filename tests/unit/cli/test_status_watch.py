@@ -101,7 +101,7 @@ def test_display_refreshes_until_interrupted(
 ) -> None:
     monkeypatch.setattr(status_watch, "POLL_INTERVAL_S", 0)
     monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
-    status_watch.watch_status(make_client(status, replace(status, name="Mill \x1b[2J")), as_json=False)
+    status_watch.watch_status(make_client(status, replace(status, name="Mill \x1b[2J")))
     output = capsys.readouterr().out
     assert output.count("1,234") == 2
     assert "\x1b[2J" not in output.replace("\x1b[2J\x1b[H", "")

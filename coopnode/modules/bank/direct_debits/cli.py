@@ -8,7 +8,8 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
     CollectStatements,
@@ -30,83 +31,44 @@ def direct_debit() -> None:
     """Pay or collect monthly statements by SEPA direct debit."""
 
 
-@direct_debit.command("show")
-@json_option
-@with_examples("coopnode direct-debit show")
-@pass_state
-def show_mandate(state: CliContext, *, as_json: bool) -> None:
-    """Show your mandate or the request for one, and announced debits."""
-    _print_mandates(state.execute(GetMandate()), as_json=as_json)
-
-
-@direct_debit.command("grant")
+@add_command(direct_debit, "grant", "DE98ZZZ09999999999 --iban DE89370400440532013000 --account-holder 'The Mill'")
 @click.argument("creditor_id")
 @click.option("--iban", required=True, help="The account to debit.")
 @click.option("--account-holder", required=True, help="Holder of that account.")
 @click.option("--bic", default="", help="BIC of that account.")
 @click.option("--treasurer", default="", help="The treasurer's member ID, if several have asked.")
-@json_option
-@with_examples(
-    "coopnode direct-debit grant DE98ZZZ09999999999 --iban DE89370400440532013000 --account-holder 'The Mill'"
-)
-@pass_state
-def grant_mandate(state: CliContext, /, *, as_json: bool, **fields: str) -> None:
+def grant_mandate(state: CliContext, /, **fields: str) -> None:
     """Give the co-op a mandate. Only the treasurer sees your account.
 
     `coopnode direct-debit show` has the CREDITOR_ID and the terms that you agree to.
     """
-    _print_mandates(state.execute_and_broadcast(GrantMandate(**fields)), as_json=as_json)
+    _print_mandates(state.execute_and_broadcast(GrantMandate(**fields)))
 
 
-@direct_debit.command("revoke")
-@json_option
-@with_examples("coopnode direct-debit revoke")
-@pass_state
-def revoke_mandate(state: CliContext, *, as_json: bool) -> None:
-    """Revoke your mandate."""
-    result = state.execute_and_broadcast(RevokeMandate())
-    if as_json:
-        output.print_json(result)
-    else:
-        output.print_line(
-            "Mandate revoked. To stop a debit that is already announced, contact the treasurer or your bank."
-        )
-
-
-@direct_debit.command("setup")
+@add_command(direct_debit, "setup", "DE98ZZZ09999999999 --name 'Valley Co-op' --iban DE02120300000000202051")
 @click.argument("creditor_id")
 @click.option("--name", required=True, help="The co-op's name, as its bank knows it.")
 @click.option("--iban", required=True, help="The co-op's account.")
 @click.option("--bic", default="", help="BIC of that account.")
-@json_option
-@with_examples("coopnode direct-debit setup DE98ZZZ09999999999 --name 'Valley Co-op' --iban DE02120300000000202051")
-@pass_state
-def request_mandates(state: CliContext, /, *, as_json: bool, **fields: str) -> None:
+def request_mandates(state: CliContext, /, **fields: str) -> None:
     """Set the creditor and ask members for mandates (treasurer only).
 
     Run it again to ask members who have joined since.
     """
     result = state.execute_and_broadcast(RequestMandates(CreditorSettings(**fields)))
-    if as_json:
-        output.print_json(result)
-    else:
-        output.print_line(f"Saved. Asked {output.pluralize(result.requested_count, 'member')} for a mandate.")
+    output.exit_if_json(result)
+    output.print_line(f"Saved. Asked {output.pluralize(result.requested_count, 'member')} for a mandate.")
 
 
-@direct_debit.command("list")
+@add_command(direct_debit, "list", "2026-12")
 @click.argument("period", required=False, default="")
-@json_option
-@with_examples("coopnode direct-debit list 2026-12")
-@pass_state
-def list_collectable(state: CliContext, period: str, *, as_json: bool) -> None:
+def list_collectable(state: CliContext, period: str) -> None:
     """List a month's unpaid statements and files (treasurer only).
 
     PERIOD defaults to the last completed month.
     """
     plan = state.execute(GetCollectionPlan(period))
-    if as_json:
-        output.print_json(plan)
-        return
+    output.exit_if_json(plan)
     rows = [(line.member_name, line.member, line.amount.text, line.description) for line in plan.lines]
     output.print_table(("member", "ID", ">owes", "status"), rows)
     for file in plan.files:
@@ -114,43 +76,35 @@ def list_collectable(state: CliContext, period: str, *, as_json: bool) -> None:
         output.print_line(f"File {file.file_id}: {debits}, {file.total.text}, due {_format_day(file.due_ms)}")
 
 
-@direct_debit.command("collect")
+@add_command(direct_debit, "collect", "debits.xml 2026-12")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("period", required=False, default="")
 @click.option("--date", default="", help=f"The collection date. Default: in {MIN_NOTICE_DAYS} days.")
 @click.option(
     "--again", multiple=True, metavar="MEMBER", help="Debit this member again, such as after a returned debit."
 )
-@json_option
-@with_examples("coopnode direct-debit collect debits.xml 2026-12")
-@pass_state
-def collect_statements(
-    state: CliContext, file: Path, period: str, *, date: str, again: tuple[str, ...], as_json: bool
-) -> None:
+def collect_statements(state: CliContext, file: Path, period: str, *, date: str, again: tuple[str, ...]) -> None:
     """Notify members and write a pain.008 file (treasurer only).
 
     PERIOD defaults to the last completed month. Statements that are in an earlier file are left out.
     """
-    _write_file(state.execute_and_broadcast(CollectStatements(period, date, again)), file, as_json=as_json)
-    for line in () if as_json else state.execute(GetCollectionPlan(period)).lines:
+    _write_file(state.execute_and_broadcast(CollectStatements(period, date, again)), file)
+    for line in () if output.wants_json() else state.execute(GetCollectionPlan(period)).lines:
         output.print_line(f"{line.member_name}, {line.amount.text}: {line.description}")
 
 
-@direct_debit.command("export")
+@add_command(direct_debit, "export", "debits.xml 202612-3f2a91c07d11")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("file_id")
-@json_option
-@with_examples("coopnode direct-debit export debits.xml 202612-3f2a91c07d11")
-@pass_state
-def export_file(state: CliContext, file: Path, file_id: str, *, as_json: bool) -> None:
+def export_file(state: CliContext, file: Path, file_id: str) -> None:
     """Write an earlier pain.008 file again (treasurer only)."""
-    _write_file(state.execute(GetDirectDebitFile(file_id)), file, as_json=as_json)
+    _write_file(state.execute(GetDirectDebitFile(file_id)), file)
 
 
-def _write_file(result: DirectDebitFile, file: Path, *, as_json: bool) -> None:
+def _write_file(result: DirectDebitFile, file: Path) -> None:
     file.touch(0o600)  # it lists the members' accounts
     file.write_text(result.xml, "utf-8")
-    if as_json:
+    if output.wants_json():
         output.print_json(result)
         return
     debits = output.pluralize(result.debit_count, "debit")
@@ -160,10 +114,8 @@ def _write_file(result: DirectDebitFile, file: Path, *, as_json: bool) -> None:
     output.print_note("Upload it to the bank. Once the money has arrived, run `coopnode treasury mark-paid`.")
 
 
-def _print_mandates(result: OwnMandates, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(result)
-        return
+def _print_mandates(result: OwnMandates) -> None:
+    output.exit_if_json(result)
     for mandate in result.mandates:
         if mandate.mandate_id:
             output.print_line(f"Mandate {mandate.mandate_id} for {mandate.iban} ({mandate.account_holder}):")
@@ -187,3 +139,13 @@ def _print_mandates(result: OwnMandates, *, as_json: bool) -> None:
 
 def _format_day(time_ms: int) -> str:
     return datetime.fromtimestamp(time_ms // 1_000, UTC).date().isoformat()
+
+
+add_operation(direct_debit, GetMandate, _print_mandates, name="show")
+add_operation(
+    direct_debit,
+    RevokeMandate,
+    "Mandate revoked. To stop a debit that is already announced, contact the treasurer or your bank.",
+    name="revoke",
+    broadcast=True,
+)

@@ -47,7 +47,7 @@ class OwnMandates(Struct):
 
 
 class GetMandate(RpcRequest[OwnMandates], tag="treasury.mandate"):
-    """Return requests for a mandate, this member's mandate and the announced debits."""
+    """Show your mandate or the request for one, and announced debits."""
 
     permission = Permission.TREASURY_READ
 
@@ -67,7 +67,7 @@ class GrantMandate(RpcRequest[OwnMandates], tag="treasury.grant_mandate"):
 
 
 class RevokeMandate(RpcRequest[OwnMandates], tag="treasury.revoke_mandate"):
-    """Revoke this member's direct debit mandate."""
+    """Revoke your mandate."""
 
     permission = Permission.TREASURY_WRITE
 

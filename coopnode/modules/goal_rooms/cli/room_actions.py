@@ -53,15 +53,14 @@ def _add_command(
 ) -> None:
     """Define the command `room PATH ROOM ...`. *result* is the message to print, or prints part of the room."""
 
-    def run(state: CliContext, /, room: str, *, as_json: bool, **fields: ActionValue | None) -> None:
+    def run(state: CliContext, /, room: str, **fields: ActionValue | None) -> None:
         if fields.get("key") == "":  # An edit would otherwise add a new item.
             raise click.UsageError("The key must not be empty.")
         response = state.execute_and_broadcast(
             PerformRoomAction(room, action, drop_unset_options(fields | fixed_fields))
         )
-        if as_json:
-            output.print_json(response)
-        elif isinstance(result, str):
+        output.exit_if_json(response)
+        if isinstance(result, str):
             output.print_line(result)
         else:
             result(response)

@@ -10,24 +10,28 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms.cli import room_actions, testimonial
 from coopnode.modules.goal_rooms.cli.room_actions import drop_unset_options, goal_options
 from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day, print_participants, print_room
 from coopnode.modules.goal_rooms.rpc_schemas import (
     ActionValue,
     AttachRoomFile,
+    CalendarUrl,
     CreateRoom,
     EraseRoomGuest,
     GetCalendarUrl,
     GetRoom,
     GetRoomFile,
+    HostedGuestList,
     InviteToRoom,
     ListRoomGuests,
     ListRooms,
     MarkRoomSeen,
     RemoveRoom,
     ResetGuestLink,
+    RoomList,
 )
 from coopnode.protocol.limits import MAX_FILE_BYTES
 
@@ -44,16 +48,138 @@ def room() -> None:
     """
 
 
-@room.command("list")
-@json_option
-@with_examples("coopnode room list")
-@pass_state
-def list_rooms(state: CliContext, *, as_json: bool) -> None:
-    """List your rooms, most recently updated first."""
-    response = state.execute(ListRooms())
-    if as_json:
-        output.print_json(response)
-        return
+@add_command(
+    room,
+    "add",
+    "'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
+    "'Growth plan' --prospect 'Lind Bakeries' --template sales",
+)
+@click.argument("title")
+@click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
+@click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
+@click.option("--prospect", default="", metavar="NAME", help="Open the room as a seller, for a buyer without a node.")
+@click.option("--email", default="", help="With --prospect: their address for notifications.")
+@click.option("--buyer", default="", metavar="MEMBER", help="Open the room as a seller, for this member.")
+@click.option(
+    "--template", default="", help="sales, purchase, onboarding, or one of your rooms whose tasks are copied."
+)
+@click.option("--goal", help="The goal in your own words. You can add it later.")
+@goal_options
+def add_room(
+    state: CliContext,
+    /,
+    title: str,
+    invited: tuple[str, ...],
+    name: str,
+    prospect: str,
+    email: str,
+    buyer: str,
+    template: str,
+    **goal: ActionValue | None,
+) -> None:
+    """Create a room with you as its buyer, or as a seller for a prospect or member."""
+    terms = drop_unset_options(goal) or None
+    request = CreateRoom(title, invited, terms, name, template=template, buyer=buyer, prospect=prospect, email=email)
+    response = state.execute_and_broadcast(request)
+    output.exit_if_json(response)
+    output.print_line(f"Room {response.room[:KEY_LENGTH]} created: {response.title}")
+    if response.access_token:
+        _print_link(state, response.access_token)
+
+
+@add_command(room, "show", "energy", "energy --messages 100")
+@click.argument("room")
+@click.option(
+    "--messages",
+    "messages",
+    default=20,
+    show_default=True,
+    type=click.IntRange(0),
+    help="Number of messages to show.",
+)
+def show_room(state: CliContext, room: str, messages: int) -> None:
+    """Show ROOM with its goal, plan, messages and participants."""
+    with state.open_client() as client:
+        response = client.execute(GetRoom(room, is_complete=output.wants_json()))
+        output.exit_if_json(response)
+        client.execute(MarkRoomSeen(response.room))
+    print_room(response, messages)
+
+
+@room.group("file")
+@with_examples("coopnode room file add energy roof.pdf")
+def file_group() -> None:
+    """Attach and download encrypted files."""
+
+
+@add_command(file_group, "add", "coopnode room file add energy roof.pdf")
+@click.argument("room")
+@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+def add_file(state: CliContext, room: str, file: Path) -> None:
+    """Attach FILE, a document or image of up to 10 MB, to ROOM."""
+    with file.open("rb") as stream:
+        response = state.execute_and_broadcast(AttachRoomFile(room, file.name, stream.read(MAX_FILE_BYTES + 1)))
+    output.exit_if_json(response)
+    output.print_line(f"Attached {file.name}.")
+
+
+@add_command(file_group, "get", "coopnode room file get energy roof.pdf copy.pdf")
+@click.argument("room")
+@click.argument("key")
+@click.argument("target", type=click.Path(dir_okay=False, path_type=Path))
+def get_file(state: CliContext, room: str, key: str, target: Path) -> None:
+    """Save the attachment whose key or name begins with KEY as TARGET."""
+    file = state.execute(GetRoomFile(room, key))
+    target.write_bytes(file.content)
+    output.exit_if_json({"name": file.name, "size": len(file.content)})
+    output.print_line(f"Saved {file.name} as {target}.")
+
+
+# Participants
+
+
+@add_command(room, "invite", "energy 'Heat Works' --role expert", "energy --guest 'Rosa Lind' --role partner")
+@click.argument("room")
+@click.argument("member", default="")
+@click.option("--guest", default="", metavar="NAME", help="Invite a guest by private link instead of a member.")
+@click.option(
+    "--role",
+    type=click.Choice(("colleague", "expert", "partner", "seller")),
+    help="Sellers co-sign the goal. Default: seller if the buyer invites a member, otherwise colleague.",
+)
+@click.option("--email", default="", help="With --guest: email address for notifications.")
+@click.option("--hide-chat-history", is_flag=True, help="Hide earlier messages from the new participant.")
+def invite_participant(
+    state: CliContext, room: str, member: str, guest: str, role: str | None, email: str, *, hide_chat_history: bool
+) -> None:
+    """Invite MEMBER or a guest to your side of ROOM. Only the buyer can invite sellers."""
+    response = state.execute_and_broadcast(InviteToRoom(room, member, guest, role or "", email, hide_chat_history))
+    output.exit_if_json(response)
+    print_participants(response)
+    if response.access_token:
+        _print_link(state, response.access_token)
+
+
+@room.group("guest")
+@with_examples("coopnode room guest list")
+def guest_group() -> None:
+    """Manage the guests that your node hosts."""
+
+
+@add_command(guest_group, "reset-link", "coopnode room guest reset-link energy 'Rosa Lind'")
+@click.argument("room")
+@click.argument("guest")
+def reset_guest_link(state: CliContext, room: str, guest: str) -> None:
+    """Replace GUEST's private link to ROOM.
+
+    The old link stops working. Verify who is asking: anyone with the link can act as this guest.
+    """
+    response = state.execute(ResetGuestLink(room, guest))
+    output.exit_if_json(response)
+    _print_link(state, response.access_token)
+
+
+def _print_rooms(response: RoomList) -> None:
     rooms = response.rooms
     rows = [
         (
@@ -75,184 +201,11 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
-@room.command("add")
-@click.argument("title")
-@click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
-@click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
-@click.option("--prospect", default="", metavar="NAME", help="Open the room as a seller, for a buyer without a node.")
-@click.option("--email", default="", help="With --prospect: their address for notifications.")
-@click.option("--buyer", default="", metavar="MEMBER", help="Open the room as a seller, for this member.")
-@click.option(
-    "--template", default="", help="sales, purchase, onboarding, or one of your rooms whose tasks are copied."
-)
-@click.option("--goal", help="The goal in your own words. You can add it later.")
-@goal_options
-@json_option
-@with_examples(
-    "coopnode room add 'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
-    "coopnode room add 'Growth plan' --prospect 'Lind Bakeries' --template sales",
-)
-@pass_state
-def add_room(
-    state: CliContext,
-    /,
-    title: str,
-    invited: tuple[str, ...],
-    name: str,
-    prospect: str,
-    email: str,
-    buyer: str,
-    template: str,
-    *,
-    as_json: bool,
-    **goal: ActionValue | None,
-) -> None:
-    """Create a room with you as its buyer, or as a seller for a prospect or member."""
-    terms = drop_unset_options(goal) or None
-    request = CreateRoom(title, invited, terms, name, template=template, buyer=buyer, prospect=prospect, email=email)
-    response = state.execute_and_broadcast(request)
-    if as_json:
-        output.print_json(response)
-        return
-    output.print_line(f"Room {response.room[:KEY_LENGTH]} created: {response.title}")
-    if response.access_token:
-        _print_link(state, response.access_token)
+def _print_calendar_url(response: CalendarUrl) -> None:
+    output.print_line(response.url)
 
 
-@room.command("show")
-@click.argument("room")
-@click.option(
-    "--messages",
-    "messages",
-    default=20,
-    show_default=True,
-    type=click.IntRange(0),
-    help="Number of messages to show.",
-)
-@json_option
-@with_examples("coopnode room show energy", "coopnode room show energy --messages 100")
-@pass_state
-def show_room(state: CliContext, room: str, messages: int, *, as_json: bool) -> None:
-    """Show ROOM with its goal, plan, messages and participants."""
-    with state.open_client() as client:
-        response = client.execute(GetRoom(room, is_complete=as_json))
-        if as_json:
-            output.print_json(response)
-            return
-        client.execute(MarkRoomSeen(response.room))
-    print_room(response, messages)
-
-
-@room.group("file")
-@with_examples("coopnode room file add energy roof.pdf")
-def file_group() -> None:
-    """Attach and download encrypted files."""
-
-
-@file_group.command("add")
-@click.argument("room")
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
-@json_option
-@with_examples("coopnode room file add energy roof.pdf")
-@pass_state
-def add_file(state: CliContext, room: str, file: Path, *, as_json: bool) -> None:
-    """Attach FILE, a document or image of up to 10 MB, to ROOM."""
-    with file.open("rb") as stream:
-        response = state.execute_and_broadcast(AttachRoomFile(room, file.name, stream.read(MAX_FILE_BYTES + 1)))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(f"Attached {file.name}.")
-
-
-@file_group.command("get")
-@click.argument("room")
-@click.argument("key")
-@click.argument("target", type=click.Path(dir_okay=False, path_type=Path))
-@json_option
-@with_examples("coopnode room file get energy roof.pdf copy.pdf")
-@pass_state
-def get_file(state: CliContext, room: str, key: str, target: Path, *, as_json: bool) -> None:
-    """Save the attachment whose key or name begins with KEY as TARGET."""
-    file = state.execute(GetRoomFile(room, key))
-    target.write_bytes(file.content)
-    if as_json:
-        output.print_json({"name": file.name, "size": len(file.content)})
-    else:
-        output.print_line(f"Saved {file.name} as {target}.")
-
-
-@room.command("calendar")
-@click.option("--reset", is_flag=True, help="Generate a new URL and invalidate the old one.")
-@json_option
-@with_examples("coopnode room calendar", "coopnode room calendar --reset")
-@pass_state
-def print_calendar_url(state: CliContext, *, reset: bool, as_json: bool) -> None:
-    """Print your private calendar URL for votes and due dates. Anyone with the URL can read the calendar."""
-    response = state.execute(GetCalendarUrl(reset))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line(response.url)
-
-
-# Participants
-
-
-@room.command("invite")
-@click.argument("room")
-@click.argument("member", default="")
-@click.option("--guest", default="", metavar="NAME", help="Invite a guest by private link instead of a member.")
-@click.option(
-    "--role",
-    type=click.Choice(("colleague", "expert", "partner", "seller")),
-    help="Sellers co-sign the goal. Default: seller if the buyer invites a member, otherwise colleague.",
-)
-@click.option("--email", default="", help="With --guest: email address for notifications.")
-@click.option("--hide-chat-history", is_flag=True, help="Hide earlier messages from the new participant.")
-@json_option
-@with_examples(
-    "coopnode room invite energy 'Heat Works' --role expert",
-    "coopnode room invite energy --guest 'Rosa Lind' --role partner",
-)
-@pass_state
-def invite_participant(
-    state: CliContext,
-    room: str,
-    member: str,
-    guest: str,
-    role: str | None,
-    email: str,
-    *,
-    hide_chat_history: bool,
-    as_json: bool,
-) -> None:
-    """Invite MEMBER or a guest to your side of ROOM. Only the buyer can invite sellers."""
-    response = state.execute_and_broadcast(InviteToRoom(room, member, guest, role or "", email, hide_chat_history))
-    if as_json:
-        output.print_json(response)
-        return
-    print_participants(response)
-    if response.access_token:
-        _print_link(state, response.access_token)
-
-
-@room.group("guest")
-@with_examples("coopnode room guest list")
-def guest_group() -> None:
-    """Manage the guests that your node hosts."""
-
-
-@guest_group.command("list")
-@json_option
-@with_examples("coopnode room guest list")
-@pass_state
-def list_guests(state: CliContext, *, as_json: bool) -> None:
-    """List the guests that your node hosts in any room."""
-    response = state.execute(ListRoomGuests())
-    if as_json:
-        output.print_json(response)
-        return
+def _print_guests(response: HostedGuestList) -> None:
     guests = response.guests
     rows = [
         (
@@ -269,56 +222,6 @@ def list_guests(state: CliContext, *, as_json: bool) -> None:
     if rows:
         output.print_table(("guest", "role", "room", "title", "status", "started", "email"), rows)
     output.print_line(f"{output.pluralize(len(guests), 'guest')}.")
-
-
-@guest_group.command("reset-link")
-@click.argument("room")
-@click.argument("guest")
-@json_option
-@with_examples("coopnode room guest reset-link energy 'Rosa Lind'")
-@pass_state
-def reset_guest_link(state: CliContext, room: str, guest: str, *, as_json: bool) -> None:
-    """Replace GUEST's private link to ROOM.
-
-    The old link stops working. Verify who is asking: anyone with the link can act as this guest.
-    """
-    response = state.execute(ResetGuestLink(room, guest))
-    if as_json:
-        output.print_json(response)
-    else:
-        _print_link(state, response.access_token)
-
-
-@guest_group.command("erase")
-@click.argument("room")
-@click.argument("guest")
-@json_option
-@with_examples("coopnode room guest erase energy 'Rosa Lind'")
-@pass_state
-def erase_guest(state: CliContext, room: str, guest: str, *, as_json: bool) -> None:
-    """Erase GUEST's link and email address.
-
-    If the guest is ROOM's buyer, the room is deleted for all participants.
-    """
-    erased = state.execute(EraseRoomGuest(room, guest))
-    if as_json:
-        output.print_json(erased)
-    else:
-        output.print_line("The guest's data has been erased.")
-
-
-@room.command("remove")
-@click.argument("room")
-@json_option
-@with_examples("coopnode room remove energy")
-@pass_state
-def remove_room(state: CliContext, room: str, *, as_json: bool) -> None:
-    """Delete your copy of a ROOM that is closed or that you left."""
-    response = state.execute(RemoveRoom(room))
-    if as_json:
-        output.print_json(response)
-    else:
-        output.print_line("The room was deleted from your node.")
 
 
 def _print_link(state: CliContext, access_token: str) -> None:
@@ -344,3 +247,12 @@ def _print_link(state: CliContext, access_token: str) -> None:
 
 for command in (*room_actions.COMMANDS.values(), testimonial.give_testimonial):
     room.add_command(command)
+
+
+add_operation(room, ListRooms, _print_rooms)
+add_operation(room, GetCalendarUrl, _print_calendar_url, "", "--reset")
+add_operation(guest_group, ListRoomGuests, _print_guests, "coopnode room guest list")
+add_operation(
+    guest_group, EraseRoomGuest, "The guest's data has been erased.", "coopnode room guest erase energy 'Rosa Lind'"
+)
+add_operation(room, RemoveRoom, "The room was deleted from your node.", "energy")

@@ -7,7 +7,8 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
@@ -18,6 +19,8 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     ImportPriceList,
     ListPriceLists,
     PriceListCheck,
+    PriceListOverview,
+    PriceListPage,
     PriceListView,
     RemovePriceList,
     SetPriceListCustomers,
@@ -44,7 +47,7 @@ def price_list() -> None:
     """
 
 
-@price_list.command("import")
+@add_command(price_list, "import", "contract.xlsx --name 'Contract 2027' --customer 'Harbor Canteen' --net")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.option("--name", default="", help="Name of the list, which customers see. Default: the file's name.")
 @customer_option
@@ -52,18 +55,8 @@ def price_list() -> None:
     "--gross/--net", "tax_included", default=None, help="Whether prices include tax. Default: like each product."
 )
 @click.option("--currency", default="", type=CURRENCY, help="Currency, unless the file names one.")
-@json_option
-@with_examples("coopnode price-list import contract.xlsx --name 'Contract 2027' --customer 'Harbor Canteen' --net")
-@pass_state
 def import_price_list(
-    state: CliContext,
-    file: Path,
-    *,
-    name: str,
-    customers: tuple[str, ...],
-    tax_included: bool | None,
-    currency: str,
-    as_json: bool,
+    state: CliContext, file: Path, *, name: str, customers: tuple[str, ...], tax_included: bool | None, currency: str
 ) -> None:
     """Create or replace a price list from a CSV file or spreadsheet.
 
@@ -87,21 +80,18 @@ def import_price_list(
     if parsed.ignored_columns:
         output.print_note(f"Columns that were not used: {', '.join(parsed.ignored_columns)}.")
     _print_problems(state.execute(CheckPriceList(name)))
-    _print_saved(view, as_json=as_json)
+    _print_saved(view)
 
 
-@price_list.command("set")
+@add_command(price_list, "set", "Neighbors --customer 'Corner Bakery'")
 @click.argument("name")
 @customer_option
-@json_option
-@with_examples("coopnode price-list set Neighbors --customer 'Corner Bakery'")
-@pass_state
-def set_customers(state: CliContext, name: str, *, customers: tuple[str, ...], as_json: bool) -> None:
+def set_customers(state: CliContext, name: str, *, customers: tuple[str, ...]) -> None:
     """Replace the customers of a list, or create an empty list."""
-    _print_saved(state.execute(SetPriceListCustomers(name, list(customers))), as_json=as_json)
+    _print_saved(state.execute(SetPriceListCustomers(name, list(customers))))
 
 
-@price_list.command("add")
+@add_command(price_list, "add", "Neighbors --sku '*' --percent 10")
 @click.argument("name")
 @click.option("--sku", default="", help="The product, or '*' for all products.")
 @click.option("--price", default="", help="Fixed unit price.")
@@ -113,49 +103,61 @@ def set_customers(state: CliContext, name: str, *, customers: tuple[str, ...], a
 @click.option("--category", default="", help="All products in this category, instead of a SKU.")
 @click.option("--tag", default="", help="All products with this tag, instead of a SKU.")
 @click.option("--apply-to-tiers", "applies_to_tiers", is_flag=True, help="Also apply the percentage to price tiers.")
-@json_option
-@with_examples("coopnode price-list add Neighbors --sku '*' --percent 10")
-@pass_state
-def add_line(state: CliContext, /, name: str, *, applies_to_tiers: bool, as_json: bool, **cells: str) -> None:
+def add_line(state: CliContext, /, name: str, *, applies_to_tiers: bool, **cells: str) -> None:
     """Add a line to a price list, or replace one with the same conditions."""
     cells["applies_to_tiers"] = "yes" if applies_to_tiers else ""
-    _print_saved(state.execute(AddPriceListLine(name, cells)), as_json=as_json)
+    _print_saved(state.execute(AddPriceListLine(name, cells)))
 
 
-@price_list.command("list")
-@json_option
-@with_examples("coopnode price-list list")
-@pass_state
-def list_price_lists(state: CliContext, *, as_json: bool) -> None:
-    """List the price lists that you give and receive."""
-    overview = state.execute(ListPriceLists())
-    if as_json:
-        output.print_json(overview)
-        return
-    if overview.price_lists:
-        rows = ((row.name, row.line_count, _format_customers(row)) for row in overview.price_lists)
-        output.print_table(("price list", ">lines", "for"), rows)
+@add_command(price_list, "check", "Canteens")
+@click.argument("name")
+def check_price_list(state: CliContext, name: str) -> None:
+    """Find contract prices that have no effect on your current catalog."""
+    check = state.execute(CheckPriceList(name))
+    output.exit_if_json(check)
+    if check.problems:
+        _print_problems(check)
     else:
-        output.print_line("No price lists yet. Add one with `coopnode price-list import`.")
+        output.print_line("All lines fit your catalog.")
+
+
+@add_command(price_list, "export", "Canteens canteens.csv")
+@click.argument("name")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.option("--seller", default="", help="Member ID of the seller, for a list that you have received.")
+def export_price_list(state: CliContext, name: str, file: Path, *, seller: str) -> None:
+    """Write a price list to a CSV file, which `import` reads back."""
+    exported = state.execute(ExportPriceList(name, seller))
+    try:
+        file.write_bytes(exported.csv.encode())
+    except OSError as error:
+        raise InvalidInputError("Cannot write {path}: {reason}.", path=file, reason=error.strerror) from error
+    output.exit_if_json({"path": str(file), "line_count": exported.line_count})
+    output.print_line(f"{output.pluralize(exported.line_count, 'line')} written to {file}.")
+
+
+@add_command(price_list, "remove", "Canteens")
+@click.argument("name")
+@click.option("--line", type=int, help="Remove only this line, as numbered by `show`.")
+def remove_price_list(state: CliContext, name: str, *, line: int | None) -> None:
+    """Remove a price list, and withdraw it from its customers."""
+    overview = state.execute(RemovePriceList(name, line))
+    output.exit_if_json(overview)
+    output.print_line(f"Removed '{name}'." if line is None else f"Removed line {line} of '{name}'.")
+
+
+def _print_price_lists(overview: PriceListOverview) -> None:
+    rows = ((row.name, row.line_count, _format_customers(row)) for row in overview.price_lists)
+    output.print_table(
+        ("price list", ">lines", "for"), rows, empty="No price lists yet. Add one with `coopnode price-list import`."
+    )
     if overview.received:
         output.print_line()
         received = ((row.seller.member_name, row.name, row.line_count, row.seller.member) for row in overview.received)
         output.print_table(("received from", "price list", ">lines", "seller ID"), received)
 
 
-@price_list.command("show")
-@click.argument("name")
-@click.option("--code", default="", help="Show the lines for this SKU or part number.")
-@click.option("--offset", default=0, type=click.IntRange(0), help="Number of lines to skip.")
-@json_option
-@with_examples("coopnode price-list show Canteens --code flour-25")
-@pass_state
-def show_price_list(state: CliContext, name: str, *, code: str, offset: int, as_json: bool) -> None:
-    """Show 50 lines of a price list."""
-    page = state.execute(GetPriceList(name, offset, code))
-    if as_json:
-        output.print_json(page)
-        return
+def _print_price_list(page: PriceListPage) -> None:
     output.print_line(_describe(page.price_list))
     if page.lines:
         columns = [column for column in page.lines[0][1] if any(cells[column] for _, cells in page.lines)]
@@ -163,62 +165,9 @@ def show_price_list(state: CliContext, name: str, *, code: str, offset: int, as_
         output.print_table((">line", *columns), rows)
 
 
-@price_list.command("check")
-@click.argument("name")
-@json_option
-@with_examples("coopnode price-list check Canteens")
-@pass_state
-def check_price_list(state: CliContext, name: str, *, as_json: bool) -> None:
-    """Find contract prices that have no effect on your current catalog."""
-    check = state.execute(CheckPriceList(name))
-    if as_json:
-        output.print_json(check)
-    elif check.problems:
-        _print_problems(check)
-    else:
-        output.print_line("All lines fit your catalog.")
-
-
-@price_list.command("export")
-@click.argument("name")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@click.option("--seller", default="", help="Member ID of the seller, for a list that you have received.")
-@json_option
-@with_examples("coopnode price-list export Canteens canteens.csv")
-@pass_state
-def export_price_list(state: CliContext, name: str, file: Path, *, seller: str, as_json: bool) -> None:
-    """Write a price list to a CSV file, which `import` reads back."""
-    exported = state.execute(ExportPriceList(name, seller))
-    try:
-        file.write_bytes(exported.csv.encode())
-    except OSError as error:
-        raise InvalidInputError("Cannot write {path}: {reason}.", path=file, reason=error.strerror) from error
-    if as_json:
-        output.print_json({"path": str(file), "line_count": exported.line_count})
-    else:
-        output.print_line(f"{output.pluralize(exported.line_count, 'line')} written to {file}.")
-
-
-@price_list.command("remove")
-@click.argument("name")
-@click.option("--line", type=int, help="Remove only this line, as numbered by `show`.")
-@json_option
-@with_examples("coopnode price-list remove Canteens")
-@pass_state
-def remove_price_list(state: CliContext, name: str, *, line: int | None, as_json: bool) -> None:
-    """Remove a price list, and withdraw it from its customers."""
-    overview = state.execute(RemovePriceList(name, line))
-    if as_json:
-        output.print_json(overview)
-    else:
-        output.print_line(f"Removed '{name}'." if line is None else f"Removed line {line} of '{name}'.")
-
-
-def _print_saved(view: PriceListView, *, as_json: bool) -> None:
-    if as_json:
-        output.print_json(view)
-    else:
-        output.print_line(f"Saved {_describe(view)}")
+def _print_saved(view: PriceListView) -> None:
+    output.exit_if_json(view)
+    output.print_line(f"Saved {_describe(view)}")
 
 
 def _describe(view: PriceListView) -> str:
@@ -236,3 +185,7 @@ def _print_problems(check: PriceListCheck) -> None:
     for problem in check.problems:
         products, examples = output.pluralize(problem.count, "product"), ", ".join(problem.examples)
         output.print_note(f"No effect for {products} {PROBLEM_LABELS[problem.reason]}, such as {examples}.")
+
+
+add_operation(price_list, ListPriceLists, _print_price_lists)
+add_operation(price_list, GetPriceList, _print_price_list, "Canteens --code flour-25")

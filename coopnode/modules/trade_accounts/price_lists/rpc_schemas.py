@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.orders.price_lines import PriceLine
@@ -80,18 +81,18 @@ class PriceListFile(Struct):
 
 
 class ListPriceLists(RpcRequest[PriceListOverview], tag="price_list.list"):
-    """List the price lists that this member gives and receives."""
+    """List the price lists that you give and receive."""
 
     permission = Permission.CUSTOMER_PRICES_READ
 
 
 class GetPriceList(RpcRequest[PriceListPage], tag="price_list.show"):
-    """Show `PAGE_SIZE` lines of one of this member's price lists, or those for one SKU or part number."""
+    """Show 50 lines of a price list."""
 
     permission = Permission.CUSTOMER_PRICES_READ
     name: str
-    offset: int = 0
-    code: str = ""
+    offset: Annotated[int, Option("Number of lines to skip.", limits=(0, None))] = 0
+    code: Annotated[str, Option("Show the lines for this SKU or part number.")] = ""
 
 
 class ImportPriceList(RpcRequest[PriceListView], tag="price_list.import"):

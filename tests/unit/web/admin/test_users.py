@@ -231,7 +231,13 @@ async def test_stolen_session_cannot_change_credentials_or_bank_details(owner: A
         "/admin/payments": {"kind": "transfer", "iban": IBAN},
         "/admin/invoice-settings": {"iban": IBAN},
         "/admin/treasury/direct-debit/setup": {"creditor_iban": IBAN},
-        "/admin/propose": {"kind": "spend", "payee": "Mallory", "amount": "9", "currency": "EUR", "recipient": "Mallory"},
+        "/admin/propose": {
+            "kind": "spend",
+            "payee": "Mallory",
+            "amount": "9",
+            "currency": "EUR",
+            "recipient": "Mallory",
+        },
         "/admin/users": {"username": "mallory", "role": "owner"},
     }.items():
         prompt = await submit(thief, path, **fields)

@@ -1,0 +1,61 @@
+"""How people enter the fields of a request. Commands and admin forms are derived from this."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import KW_ONLY, dataclass
+from types import NoneType, UnionType
+from typing import Annotated, Any, Literal, Union, get_args, get_origin
+
+from msgspec import NODEFAULT, Struct, structs
+
+
+@dataclass(frozen=True)
+class Argument:
+    """Annotates a field as a positional argument of its command. Required fields are that without it."""
+
+    name: str = ""
+    """What the help calls it, if not the field's name."""
+
+
+@dataclass(frozen=True)
+class Option:
+    """Annotates a field as an option of its command: `tag: Annotated[str, Option("Only this tag.")] = ""`."""
+
+    help: str
+    flag: str = ""
+    """Such as "--sku" or "--pause/--resume", if it is not the field's name."""
+    _: KW_ONLY
+    kind: Literal["country", "currency", "language"] | None = None
+    """Accept a name as well as a code."""
+    choices: Sequence[str] = ()
+    limits: tuple[int | None, int | None] | None = None
+    """The smallest and the largest number."""
+    metavar: str | None = None
+    show_default: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class InputField:
+    """A field of a request."""
+
+    name: str
+    value_type: Any
+    """The type of one value, without None."""
+    is_repeated: bool
+    is_required: bool
+    default: object
+    parameter: Argument | Option | None
+
+
+def iter_input_fields(request_type: type[Struct]) -> Iterator[InputField]:
+    """Yield a request's fields in order."""
+    for field in structs.fields(request_type):
+        hint, *notes = get_args(field.type) if get_origin(field.type) is Annotated else [field.type]
+        if get_origin(hint) in (Union, UnionType):
+            hint = next(member for member in get_args(hint) if member is not NoneType)
+        is_repeated = get_origin(hint) in (list, tuple)
+        value_type = get_args(hint)[0] if is_repeated else hint
+        parameter = next((note for note in notes if isinstance(note, Argument | Option)), None)
+        default = None if field.default is NODEFAULT else field.default
+        yield InputField(field.name, value_type, is_repeated, field.required, default, parameter)
