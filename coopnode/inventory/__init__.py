@@ -1,1 +1,1 @@
-"""The member's own listings and stock: editing, importing, exporting, syncing with other systems, and reordering."""
+"""The member's own listings and stock: editing, importing, exporting and syncing with other systems."""

@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations on the member's inventory, imports, exports and reorder rules."""
+"""Requests and results of the RPC operations on the member's inventory, imports and exports."""
 
 from __future__ import annotations
 
@@ -425,55 +425,3 @@ class ExportInventory(RpcRequest[ExportedFile], tag="stock.export"):
     is_long_running = True
     file: str
     format_name: str = "auto"
-
-
-# Reorder rules
-
-
-class ReorderRuleView(Struct):
-    """A product's reorder rule and current stock. Quantities are decimal numbers."""
-
-    sku: str
-    title: str
-    quantity: str | None
-    reorder_point: str
-    line: str
-    """What to buy, as a shopping list line."""
-    is_low: bool
-
-
-class ReorderRuleList(Struct):
-    """All reorder rules, and a shopping list of the products that are low on stock."""
-
-    rules: list[ReorderRuleView]
-    shopping_list: str
-
-
-class ReorderRuleRemoved(Struct):
-    """The product whose reorder rule was removed."""
-
-    sku: str
-
-
-class SetReorderRule(RpcRequest[ReorderRuleView], tag="reorder.set"):
-    """Set a product's reorder point and what to buy when its stock falls to it."""
-
-    permission = Permission.PURCHASING_WRITE
-    sku: str
-    reorder_point_milli: int
-    quantity: int = 1
-    line: str = ""
-    """A shopping list line to buy instead of `quantity` of the same product."""
-
-
-class RemoveReorderRule(RpcRequest[ReorderRuleRemoved], tag="reorder.remove"):
-    """Remove a product's reorder point."""
-
-    permission = Permission.PURCHASING_WRITE
-    sku: str
-
-
-class ListReorderRules(RpcRequest[ReorderRuleList], tag="reorder.list"):
-    """List the reorder rules."""
-
-    permission = Permission.PURCHASING_READ

@@ -22,6 +22,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
+from coopnode.catalog.queries import CatalogCache
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.replica_config import ReplicaScope
@@ -117,6 +118,7 @@ class NodeRuntime:
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, get_job_kind)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
+        self.catalog_cache = CatalogCache()
         self.services = ModuleServices(self)
         self.domains = ServedDomains(self.services, self.certificates, is_hosted=bool(context.config.hosting_url))
         self.get_worker_count: Callable[[], int] = lambda: 0

@@ -290,6 +290,13 @@ CREATE TABLE buyer_lists (
     PRIMARY KEY (account_id, name)
 ) STRICT;
 
+-- Reorder points per SKU, which decide what the inventory counts as low stock.
+CREATE TABLE reorder_rules (
+    sku TEXT PRIMARY KEY,
+    reorder_point_milli INTEGER NOT NULL,
+    line TEXT NOT NULL
+) STRICT;
+
 -- Admin sessions.
 CREATE TABLE sessions (
     token_hash BLOB PRIMARY KEY,

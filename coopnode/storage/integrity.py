@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from coopnode.common.features import Providers
 from coopnode.protocol.catalog import head, trie
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError
@@ -31,7 +32,6 @@ PROGRESS_INTERVAL = 10_000
 SIGNED_TABLES = {
     "gossip_items": "item_id",
     "messages": "message_id",
-    "room_entries": "entry_id",
     "poll_archive": "item_id",
 }
 """Tables of signed objects, mapped to the column that holds the object's hash."""
@@ -128,14 +128,32 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
     ]
 
 
+@dataclass(frozen=True, slots=True)
+class ModuleSignedTable:
+    """How to check and repair a module's table of signed objects, which are in its column `data`."""
+
+    id_column: str
+    private_column: str
+    is_intact: Callable[[SignedRow], bool]
+    reprocess: Callable[[Transaction, int], None]
+    """Has the state that is derived from the rows rebuilt. Takes the time in milliseconds."""
+
+
+MODULE_SIGNED_TABLES = Providers[ModuleSignedTable]("signed_table")
+"""By table name."""
+
+
 def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:
-    """Yield the readable rows of one of the `SIGNED_TABLES`."""
+    """Yield the readable rows of one of the `SIGNED_TABLES` or `MODULE_SIGNED_TABLES`."""
     kind = "kind" if table == "gossip_items" else f"'{table}'"
-    private = {"messages": "private", "room_entries": "payload"}.get(table, "NULL")
+    if module_table := MODULE_SIGNED_TABLES.find(table):
+        id_column, private = module_table.id_column, module_table.private_column
+    else:
+        id_column, private = SIGNED_TABLES[table], "private" if table == "messages" else "NULL"
     author = {"gossip_items": "member_id", "messages": "author"}.get(table, "x''")
     try:
         for rowid, row_kind, member_id, object_id, data, private_data in tx.connection.execute(
-            f"SELECT {get_table_layouts()[table].order_key[0]}, {kind}, {author}, {SIGNED_TABLES[table]}, data, "
+            f"SELECT {get_table_layouts()[table].order_key[0]}, {kind}, {author}, {id_column}, data, "
             f"{private} FROM {table}"
         ):
             try:

@@ -12,14 +12,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import events
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage.database import Transaction
 from coopnode.storage.engines import open_database, open_read_only
-from coopnode.storage.integrity import iter_signed_rows
+from coopnode.storage.integrity import MODULE_SIGNED_TABLES, iter_signed_rows
 
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
@@ -79,14 +78,13 @@ def pad_truncated_file(path: Path) -> None:
 
 
 def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
-    """Schedule all orders and goal rooms for reprocessing, since their derived state may have been lost."""
+    """Schedule all orders and modules' signed rows for reprocessing, since their derived state may have been lost."""
     for row in iter_signed_rows(tx, "messages"):
         message = messages.decode_direct_message(row.data)
         if message.kind == events.ORDER_MESSAGE_KIND:
             tx.orders.defer(message.thread_id, now_ms)
-    for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entries").fetchall():
-        tx.table(GoalRoomTable).add_room(room_id, now_ms)
-        tx.table(GoalRoomTable).set_delivery_pending(room_id)
+    for table in MODULE_SIGNED_TABLES.load_all():
+        table.reprocess(tx, now_ms)
 
 
 def delete_signed_rows(tx: Transaction, table: str, rowids: list[int]) -> None:

@@ -59,7 +59,6 @@ from coopnode.web.shutdown import (
 with lazy_imports():
     from coopnode.web import control_operations
 
-SERVICES_KEY = web.AppKey("services", WebServices)
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
@@ -92,9 +91,8 @@ def create_app(node: NodeRuntime) -> web.Application:
         [middleware for middleware in middlewares if middleware is not before_cache], readiness
     )
     app = _create_base_app([*middlewares, _create_module_middleware(node, is_after_cache=True)], readiness)
-    app.on_cleanup.append(services.close)
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
-    app[SERVICES_KEY], app[METRICS_KEY], app[TUNNEL_APP_KEY] = services, metrics, tunnel_app
+    app[METRICS_KEY], app[TUNNEL_APP_KEY] = metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(endpoints.create_routes(node, readiness, metrics))
     route_groups.add_route_groups(app, tunnel_app, node, services)
@@ -153,8 +151,8 @@ async def serve(
     await runner.setup()
     listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem
-    services, metrics = runner.app[SERVICES_KEY], runner.app[METRICS_KEY]
-    control = ControlServer(node, lambda: control_operations.ControlOperations(node, shutdown, services, metrics))
+    metrics = runner.app[METRICS_KEY]
+    control = ControlServer(node, lambda: control_operations.ControlOperations(node, shutdown, metrics))
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()

@@ -10,7 +10,7 @@ import msgspec
 
 from coopnode.accounts.actors import Actor
 from coopnode.catalog import barcode_lookup
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
@@ -31,7 +31,6 @@ from coopnode.modules.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedV
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
-from coopnode.modules.shopping.rpc_schemas import MatchShoppingList, PlanShoppingTrip
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.liveness import report as liveness
@@ -65,13 +64,11 @@ from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
 from coopnode.web.services import listing_lookup
-from coopnode.web.services.container import WebServices
 from coopnode.web.shutdown import ShutdownController
 
 with lazy_imports():
     from coopnode.governance import audit
     from coopnode.modules.hosting import management
-    from coopnode.modules.shopping import api as shopping_api
 
 
 class ControlOperations:
@@ -81,21 +78,16 @@ class ControlOperations:
         self,
         node: NodeRuntime,
         shutdown: ShutdownController,
-        services: WebServices | None = None,
         metrics: MetricsCollector | None = None,
     ) -> None:
         self._node = node
         self._shutdown = shutdown
-        self._cache = CatalogCache()
+        self._cache = node.catalog_cache
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
-        self._services = services or WebServices(node)
         self._manual_sync: OnDemandSync | None = None
         self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
             # Catalog
             SearchListings: self._search,
-            # Shopping
-            MatchShoppingList: lambda request: self._shopping_api.match_for_member(request),
-            PlanShoppingTrip: lambda request: self._shopping_api.plan_for_member(request),
             # Governance
             CreateInvitation: self._create_invitation,
             ConfirmBallot: self._confirm_ballot,
@@ -121,10 +113,6 @@ class ControlOperations:
             StopNode: self._request_stop,
             RestartNode: self._request_restart,
         }
-
-    @cached_property
-    def _shopping_api(self) -> shopping_api.ShoppingApi:
-        return shopping_api.ShoppingApi(self._node, self._cache, self._services.shopping)
 
     @cached_property
     def _tenants(self) -> management.TenantManager:

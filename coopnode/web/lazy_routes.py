@@ -19,7 +19,7 @@ class LazyRoutes(web.AbstractResource):
 
     The application's own routes are tried first, and then the groups in the order in which they were registered.
     *create_routes* runs on a worker thread. While *condition* returns False, the routes do not exist.
-    A `*` in a prefix stands for one path segment.
+    A `*` in a prefix stands for one path segment, and a final `$` for the end of the path.
     """
 
     def __init__(
@@ -29,7 +29,7 @@ class LazyRoutes(web.AbstractResource):
         condition: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         super().__init__()
-        self._prefixes = re.compile("|".join(map(re.escape, prefixes)).replace(r"\*", "[^/]+"))
+        self._prefixes = re.compile("|".join(map(re.escape, prefixes)).replace(r"\*", "[^/]+").replace(r"\$", "$"))
         self._create_routes, self._condition = create_routes, condition
         self._router: web.UrlDispatcher | None = None
 

@@ -15,9 +15,6 @@ from coopnode.web.lazy_routes import LazyRoutes
 from coopnode.web.services.container import WebServices
 
 with lazy_imports():
-    from coopnode.modules.goal_rooms import api as goal_rooms
-    from coopnode.modules.shopping import api as shopping
-    from coopnode.modules.storefronts import api as storefronts
     from coopnode.web import verifier
     from coopnode.web.admin import routes as admin_pages
     from coopnode.web.api import (
@@ -50,7 +47,7 @@ def add_route_groups(
 
     @cache
     def get_image_routes() -> list[web.RouteDef]:
-        return list(image_proxy.create_routes(node, catalog_cache))
+        return list(image_proxy.create_routes(services))
 
     @cache
     def get_peer_routes() -> list[web.RouteDef]:
@@ -70,11 +67,9 @@ def add_route_groups(
         yield from tunnel_server.select_shared_routes([*get_peer_routes(), *get_catalog_routes(), *get_image_routes()])
 
     def create_other_routes() -> Iterator[web.RouteDef]:
-        yield from shop_pages.create_routes(node, catalog_cache, services.shopping, services.checkout)
-        yield from shopping.create_routes(node, catalog_cache, services.shopping)
+        yield from shop_pages.create_routes(node, catalog_cache, services.checkout)
         yield from cart.create_routes(node, catalog_cache, services.checkout)
-        yield from goal_rooms.create_routes(node, services.checkout)
-        for module in (storefronts, streams, governance, reference, sitemap):
+        for module in (streams, governance, reference, sitemap):
             yield from module.create_routes(node, catalog_cache)
         yield from get_image_routes()
         yield from tile_proxy.create_routes(node)
@@ -88,7 +83,7 @@ def add_route_groups(
         ),
         LazyRoutes(("/api/v1/admin/",), lambda: admin_api.create_routes(node)),
         LazyRoutes(("/api/v1/",), get_catalog_routes),
-        LazyRoutes(("/admin", "/login"), lambda: admin_pages.create_routes(node, catalog_cache, services.shopping)),
+        LazyRoutes(("/admin", "/login"), lambda: admin_pages.create_routes(node, catalog_cache)),
         LazyRoutes(("/",), create_other_routes),
     ):
         app.router.register_resource(group)

@@ -5,9 +5,8 @@ an *item* (a task, offer, scenario and so on). A participant is a member or a *g
 *party ID* is the ID of the member whose node acts for them plus a *seat* number: 0 for the member, higher for its
 guests.
 
-`service` loads and writes rooms, `actions`, `offers` and `files` turn user input into changes, `handlers` replicates
-entries by direct message, and `rfq_responses` turns a request for quotation (RFQ) into a room. See
-protocol/spec/goal-rooms.md.
+`service` loads and writes rooms, `actions`, `offers` and `files` turn user input into changes, and `handlers`
+replicates entries by direct message. See protocol/spec/goal-rooms.md.
 """
 
 from coopnode.common.features import Command, MenuEntry, Module
@@ -31,11 +30,16 @@ MODULE = Module(
         ),
     },
     messages={"handlers": ["room"]},
-    admin_routes={"admin": ["/admin/calendar", "/admin/rooms"]},
+    admin_routes={"admin": ["/admin/calendar", "/admin/rooms", "/admin/testimonials"]},
     menu=[MenuEntry("purchasing", Message("Goals"), "/admin/rooms", "purchasing:read")],
     providers={
+        "signed_table": {"room_entries": "integrity:ENTRIES"},
         "api_endpoints": {"goal_rooms": "endpoints:ENDPOINTS"},
         "notification": {"room": "emails:build_notification"},
     },
-    hooks={"hooks": ["erase_personal_data"]},
+    hooks={"shop": ["find_subscription_page"], "hooks": ["erase_personal_data"]},
+    routes={"shop": ["/goal", "/room/"], "api": ["/api/v1/rooms", "/room/*/plan.ics", "/calendar/"]},
+    collections=["testimonial"],
+    panels=["dashboard_cards", "profile"],
+    entry_panels=["footer_links"],
 )

@@ -26,10 +26,12 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     GetCalendarUrl,
     GetRoomFile,
     GuestLink,
+    HideTestimonial,
     HostedGuest,
     ListRoomGuests,
     ListRooms,
     MarkRoomSeen,
+    PublishTestimonial,
     RemoveRoom,
     ResetGuestLink,
 )
@@ -187,6 +189,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_room(request, {}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
+    async def publish_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
+        """Publish a buyer's testimonial."""
+        await admin.execute(request, PublishTestimonial(form.get("key", "")))
+        return see_other("/admin/profile", done="saved")
+
+    async def hide_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
+        """Unpublish a testimonial."""
+        await admin.execute(request, HideTestimonial(form.get("key", "")))
+        return see_other("/admin/profile", done="gone")
+
+    yield admin.form_route("/admin/testimonials", publish_testimonial, PublishTestimonial)
+    yield admin.form_route("/admin/testimonials/hide", hide_testimonial, HideTestimonial)
     yield admin.page_route(PATH, list_rooms, ListRoomGuests)
     yield admin.form_route(PATH, create_room, CreateRoom)
     yield admin.form_route("/admin/calendar", reset_calendar_url, GetCalendarUrl)

@@ -15,23 +15,24 @@ from coopnode.modules.goal_rooms import calendar as room_calendar
 from coopnode.modules.goal_rooms import guest_links
 from coopnode.modules.goal_rooms import operations as room_operations
 from coopnode.modules.goal_rooms.endpoints import ROOM, ROOM_ACTION, ROOM_OPEN
+from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import GetRoom, PerformRoomAction
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, RoomActionRequest
 from coopnode.modules.goal_rooms.tables import RoomGuestRow
-from coopnode.node.runtime import NodeRuntime
 from coopnode.web.api import catalog
 from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
-from coopnode.web.services.checkout import CheckoutService
+from coopnode.web.services.container import WebServices
 
 
-def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the goal room API routes."""
+    node, limits = services.node, services.get(GuestRoomLimits)
 
     async def create_room(request: web.Request) -> web.Response:
         """Open a goal room for a guest (a buyer without an account)."""
         body = await parse_json_body(request, OpenRoomRequest)
         catalog.require_coop(node)
-        await checkout.check_room_limit(request)
+        await limits.check_room_limit(request)
         site_url = catalog.get_site_url(node)
         room = await node.run_action(lambda tx: room_operations.create_guest_room(tx, node.context, body, site_url))
         return no_store_json_response(msgspec.to_builtins(room))
@@ -50,7 +51,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
     async def post_action(request: web.Request) -> web.Response:
         """Perform an action in a goal room as a guest."""
         body, guest = await parse_json_body(request, RoomActionRequest), await require_guest(request)
-        checkout.check_action_limit(guest)
+        limits.check_action_limit(guest)
         room = await node.execute(PerformRoomAction(guest.room_id.hex(), body.action, body.data, guest.seat))
         return no_store_json_response(msgspec.to_builtins(room))
 

@@ -87,13 +87,6 @@ def get_subscription_id(room_id: bytes, seat: int) -> bytes:
     return room_id + bytes([seat])
 
 
-def get_subscriber_token(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str:
-    """Return the token of the guest with this email subscription, or "" if it is not a room guest's."""
-    room_id, seat = subscription_id[:-1], subscription_id[-1]
-    guest = next((guest for guest in tx.table(GoalRoomTable).list_guests(room_id) if guest.seat == seat), None)
-    return "" if guest is None else decrypt_guest_token(context, guest)
-
-
 def _hash_token(token: str) -> bytes:
     return hashlib.sha256(b"coopnode/room-link/v1\0" + token.encode(errors="replace")).digest()
 

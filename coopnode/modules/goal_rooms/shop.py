@@ -11,34 +11,39 @@ from collections.abc import Iterator
 from aiohttp import web
 from markupsafe import Markup
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import forms as goal_room_forms
 from coopnode.modules.goal_rooms import guest_links, guests, service
 from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
-from coopnode.modules.goal_rooms.tables import RoomGuestRow
+from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
+from coopnode.web import hooks
 from coopnode.web.admin.auth import AdminAuth, Form, read_form
 from coopnode.web.api.catalog import get_site_url
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import render_page
-from coopnode.web.services.checkout import CheckoutService
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.cart import mark_no_store
 
 PATH, NEW_GOAL_PATH = "/room", "/goal"
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the guest goal room routes."""
+    node, cache = services.node, services.cache
+    limits = services.get(GuestRoomLimits)
     auth = AdminAuth(node, cache)
 
     # New room
@@ -60,7 +65,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 "submitted": form,
                 "selected_ids": goal_room_forms.parse_invitees(form),
                 "member_choices": goal_room_forms.list_member_choices(catalog),
-                "is_open": checkout.accepts_guests,
+                "is_open": node.context.config.guest_checkouts_per_hour > 0,
                 "can_send_email": can_send_email(node),
                 "error_message": error_message,
             }
@@ -76,7 +81,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             invitees = goal_room_forms.parse_invitees(form)
             if not 0 < len(invitees) <= goal_room_forms.MAX_INITIAL_INVITEES:
                 raise InvalidInputError("Select between 1 and 8 members.")
-            await checkout.check_room_limit(request)
+            await limits.check_room_limit(request)
 
             name, email = form.get("name", ""), form.get("email", "")
             new_room = OpenRoomRequest(
@@ -137,9 +142,9 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             return goal_room_forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
 
         try:
-            checkout.check_action_limit(guest)
+            limits.check_action_limit(guest)
             if form.get("member", "").strip():  # Inviting a member creates work for their node.
-                await checkout.check_room_limit(request)
+                await limits.check_room_limit(request)
             result = await node.run_action(perform)
         except NodeError as error:
             return await render_room(request, guest, form, translate_message(error), error.status)
@@ -151,11 +156,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         csrf.check_origin(request, node.context.config.public_url)
         guest = await require_guest(request)
         try:
-            checkout.check_action_limit(guest)
+            limits.check_action_limit(guest)
             name, content = await goal_room_forms.read_upload(request)
             loaded = await node.read(service.require_room, node.context, guest.room_id, guest.seat)
             if loaded.causal_order.order[0].author[-1]:  # Anyone can open a room as a guest, and files take disk space.
-                await checkout.check_room_limit(request)
+                await limits.check_room_limit(request)
             await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
         except NodeError as error:
             return await render_room(request, guest, {}, translate_message(error), error.status)
@@ -199,3 +204,12 @@ def can_send_email(node: NodeRuntime) -> bool:
 
 def _get_room_path(request: web.Request) -> str:
     return f"{PATH}/{request.match_info['token']}"
+
+
+@hooks.find_subscription_page.implement
+def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str | None:
+    """Return the room of the guest with this email subscription; see `guest_links.get_subscription_id`."""
+    room_id, seat = subscription_id[:-1], subscription_id[-1]
+    guest = next((guest for guest in tx.table(GoalRoomTable).list_guests(room_id) if guest.seat == seat), None)
+    token = "" if guest is None else guest_links.decrypt_guest_token(context, guest)
+    return f"{PATH}/{token}" if token else None

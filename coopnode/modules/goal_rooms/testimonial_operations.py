@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from coopnode.catalog import publication_status
+from coopnode.catalog import publication_status, testimonials
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import TestimonialSchema
@@ -20,7 +20,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core import own_records, rpc
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import service, testimonials
+from coopnode.modules.goal_rooms import service
 from coopnode.modules.goal_rooms.rpc_schemas import (
     HiddenTestimonial,
     HideTestimonial,

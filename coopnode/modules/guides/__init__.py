@@ -19,4 +19,8 @@ MODULE = Module(
         MenuEntry("coop", Message("Guides"), "/admin/guides", "governance:vote"),
         MenuEntry("coop", Message("Co-op brands"), "/admin/brands", "governance:read"),
     ],
+    routes={"shop": ["/guides", "/brands/"]},
+    collections=["brand"],
+    panels=["offer_badges"],
+    entry_panels=["coop_tabs"],
 )

@@ -7,24 +7,30 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
+from coopnode.common.errors import NotFoundError
+from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance import guide_markup
 from coopnode.modules.guides import operations as guide_pages
 from coopnode.modules.guides.brands import operations as brands
-from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.durations import HOUR_S
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.api import catalog
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.container import WebServices
+from coopnode.web.services.image_proxy import NOT_FOUND_MESSAGE, YEAR_S, ImageProxy
 
 MAX_VERSION = 1_000_000
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the guide page routes."""
+    node, cache = services.node, services.cache
+    images = services.get(ImageProxy)
     auth = AdminAuth(node, cache)
 
     async def list_guides(request: web.Request) -> web.Response:
@@ -60,4 +66,28 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
 
         return await render_page(node, cache, request, "shop/guide.html", build, cacheable=not is_member)
 
-    return [web.get("/guides", list_guides), web.get("/guides/{name}", show_guide)]
+    async def get_guide_image(request: web.Request) -> web.Response:
+        """Return an image in a guide, by the name the guide uses for it."""
+        image_name, images_enabled = request.match_info["image"], node.context.config.images
+        source = (
+            await node.read(guide_pages.find_guide_image_url, node.context, request.match_info["name"], image_name)
+            if images_enabled
+            else None
+        )
+        return await images.respond(b"", source, LARGE_SIZE_PX, YEAR_S)
+
+    async def get_brand_logo(request: web.Request) -> web.Response:
+        """Return the logo of a co-op brand."""
+        all_brands = await node.read(brands.load_brands, node.context)
+        brand = all_brands.get(request.match_info["name"])
+        if brand is None or not brand.logo_url or not node.context.config.images:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        max_age_s = YEAR_S if request.query.get("v") == brand.logo_version else HOUR_S
+        return await images.respond(b"", brand.logo_url, THUMBNAIL_SIZE_PX, max_age_s)
+
+    return [
+        web.get("/guides", list_guides),
+        web.get("/guides/{name}", show_guide),
+        web.get("/guides/{name}/image/{image}", get_guide_image),
+        web.get("/brands/{name}/logo", get_brand_logo),
+    ]

@@ -7,15 +7,17 @@ MODULE = Module(
     __name__,
     title=Message("Shopping lists"),
     description=Message("Match a list to sellers, plan the trip, and restock what runs low."),
-    operations={"reorder.operations": ["reorder"], "operations": ["shopping_list"]},
+    operations={"reorder.operations": ["reorder"], "operations": ["shopping_list"], "api": ["shopping_list"]},
     commands={
         "shopping-list": Command("cli:shopping_list", "Buying", "Match a shopping list to sellers and plan a route."),
         "reorder": Command("reorder.cli:reorder", "Buying", "Track low stock as a private shopping list."),
     },
-    admin_routes={"admin": ["/admin/shopping-lists"]},
+    admin_routes={"admin": ["/admin/shopping-lists"], "reorder.admin": ["/admin/reorder"]},
     menu=[
         MenuEntry("purchasing", Message("Saved lists"), "/admin/shopping-lists", "purchasing:read"),
         MenuEntry("purchasing", Message("Restock"), "/admin/reorder", "purchasing:read"),
     ],
     providers={"api_endpoints": {"shopping": "endpoints:ENDPOINTS"}},
+    routes={"shop.lists": ["/list$", "/rfqs"], "shop.trips": ["/list/"], "api": ["/api/v1/shopping-lists/"]},
+    entry_panels=["site_menu", "shopping_actions", "product_form_links"],
 )

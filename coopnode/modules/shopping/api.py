@@ -14,10 +14,11 @@ from aiohttp import web
 
 from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoverageSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.core.rpc import node_operation
 from coopnode.modules.shopping import operations as shopping_operations
 from coopnode.modules.shopping import views as shopping_views
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
@@ -33,14 +34,15 @@ from coopnode.protocol.governance import parameters
 from coopnode.web.api import catalog
 from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location, parse_location
 
 T = TypeVar("T")
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the shopping list API routes."""
-    api = ShoppingApi(node, cache, shopping)
+    api = ShoppingApi(services.node)
 
     async def handle_match(request: web.Request) -> web.Response:
         """Return the offers that match a shopping list."""
@@ -61,10 +63,13 @@ class ShoppingApi:
     name.
     """
 
-    def __init__(self, node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> None:
+    def __init__(self, node: NodeRuntime) -> None:
         self._node = node
-        self._cache = cache
-        self._shopping = shopping
+        self._cache = node.catalog_cache
+
+    @property
+    def _shopping(self) -> ShoppingService:
+        return self._node.services.get(ShoppingService)  # on the event loop, unlike the creation of routes
 
     async def match_for_guest(self, request: ListMatchRequest) -> ListMatchResponse:
         """Return the offers that match a guest's shopping list."""
@@ -165,3 +170,13 @@ def _to_trip_options(
         request.budget_minor,
         request.substitutes,
     )
+
+
+OPERATIONS = (
+    node_operation(
+        MatchShoppingList, lambda node, request: ShoppingApi(node).match_for_member(request), is_read_only=True
+    ),
+    node_operation(
+        PlanShoppingTrip, lambda node, request: ShoppingApi(node).plan_for_member(request), is_read_only=True
+    ),
+)

@@ -10,8 +10,8 @@ import logging
 
 from yarl import URL
 
-from coopnode.modules.shopping.planner import distances
-from coopnode.modules.shopping.planner.distances import TravelMatrixError
+from coopnode.modules.shopping.planner import osrm
+from coopnode.modules.shopping.planner.osrm import TravelMatrixError
 from coopnode.modules.shopping.problem_builder import TravelVehicle, TripProblem
 from coopnode.node import map_servers
 
@@ -23,10 +23,10 @@ async def add_road_distances(task: TripProblem, server: str) -> TripProblem:
     """Add road distances to a trip planning problem. Returns it unchanged if the routing server fails."""
     if not task.points:
         return task
-    path = distances.build_osrm_table_path(task.points, _PROFILES[task.options.vehicle])
+    path = osrm.build_osrm_table_path(task.points, _PROFILES[task.options.vehicle])
     try:
         body = await map_servers.fetch(URL(server.rstrip("/") + path, encoded=True))
-        table = distances.parse_osrm_table(body, len(task.points))
+        table = osrm.parse_osrm_table(body, len(task.points))
     except (map_servers.MapServerError, TravelMatrixError) as error:
         # Log neither request nor response: they contain the buyer's location.
         log.warning("Routing server failed (%s); using estimated distances", type(error).__name__)

@@ -12,7 +12,7 @@ from functools import cached_property
 
 from coopnode.catalog import opening_hours, shipping_terms
 from coopnode.catalog.models import SearchLocation, SearchQuery
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NodeError
 from coopnode.modules.shopping.match_models import LineMatch
@@ -27,6 +27,7 @@ from coopnode.modules.shopping.planner.worker import PlannerClient, PlanRequest
 from coopnode.modules.shopping.problem_builder import TripOptions, TripProblem, TripSeller, build_trip_problem
 from coopnode.modules.shopping.road_routing import add_road_distances
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, build_shopping_trip
+from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.storage import Transaction
@@ -41,12 +42,11 @@ SELECTED_MODE_BUDGET_MS, OTHER_MODE_BUDGET_MS = 250, 60
 """Planning time for the requested mode and for each alternative mode."""
 
 
-class ShoppingService:
+class ShoppingService(ModuleService):
     """Matches shopping lists and plans trips."""
 
-    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
-        self._node = node
-        self._cache = cache
+    def __init__(self, node: NodeRuntime) -> None:
+        super().__init__(node)
         self._reader_slot = asyncio.Semaphore(1)  # leaves one of the two reader threads free for other requests
         self._planner = PlannerClient()
         self._solvers: set[PlannerClient] = set()
@@ -72,7 +72,7 @@ class ShoppingService:
         try:
             for start in range(0, len(lines), _BATCH_SIZE):
                 async with self._reader_slot:
-                    matches += await self._node.read(
+                    matches += await self.node.read(
                         self._match_batch, shopping_list, lines[start : start + _BATCH_SIZE], query, customer_id
                     )
         finally:
@@ -87,8 +87,8 @@ class ShoppingService:
         With `solver_time_s`, an exact solver also works on `mode` for that long and reports how far from optimal the
         plan may be. Raises NodeError if too many solvers are running.
         """
-        trip_problem = await self._node.read(self._build_trip_problem, matches, trip)
-        if server := self._node.context.config.routing_server_url:
+        trip_problem = await self.node.read(self._build_trip_problem, matches, trip)
+        if server := self.node.context.config.routing_server_url:
             trip_problem = await add_road_distances(trip_problem, server)
         requests = [
             PlanRequest(candidate, SELECTED_MODE_BUDGET_MS if candidate is mode else OTHER_MODE_BUDGET_MS)
@@ -105,7 +105,7 @@ class ShoppingService:
             )
         return plans
 
-    async def close(self, _: object = None) -> None:
+    async def stop(self) -> None:
         """Stop the processes that plan shopping trips."""
         if self._warmup_task is not None:
             await asyncio.gather(self._warmup_task, return_exceptions=True)
@@ -135,13 +135,13 @@ class ShoppingService:
         query: SearchQuery,
         customer_id: bytes | None,
     ) -> list[LineMatch]:
-        catalog = open_catalog(tx, self._node.context, self._cache, customer_id)
+        catalog = open_catalog(tx, self.node.context, self.node.catalog_cache, customer_id)
         return [
             self._matcher.match_line(tx, catalog, line, shopping_list.get_preference(line), query) for line in lines
         ]
 
     def _build_trip_problem(self, tx: Transaction, matches: Sequence[LineMatch], trip: TripOptions) -> TripProblem:
-        catalog = CatalogReader(tx, self._node.context, self._cache)
+        catalog = CatalogReader(tx, self.node.context, self.node.catalog_cache)
         sellers: dict[str, TripSeller] = {}
 
         def get_seller(member: str) -> TripSeller:
@@ -158,12 +158,12 @@ class ShoppingService:
         places = (place for member in members if (place := get_seller(member).place) is not None)
         origin = trip.start or trip.end or next(places, SearchLocation(0, 0))
         return build_trip_problem(
-            matches, get_seller, trip, opening_hours.get_local_time(self._node.context.env.now_ms(), origin)
+            matches, get_seller, trip, opening_hours.get_local_time(self.node.context.env.now_ms(), origin)
         )
 
     @cached_property
     def _matcher(self) -> ShoppingListMatcher:
-        return ShoppingListMatcher(SearchService(self._node.indexer, self._node.context))
+        return ShoppingListMatcher(SearchService(self.node.indexer, self.node.context))
 
 
 def _load_seller(tx: Transaction, catalog: CatalogReader, member: str) -> TripSeller:

@@ -26,8 +26,14 @@ MODULE = Module(
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],
     providers={
+        "home_page": {"storefront": "shop:show_storefront"},
         "api_endpoints": {"storefronts": "endpoints:ENDPOINTS"},
         "notification": {"license": "emails:build_notification"},
         "service": {"storefronts": "middleware:StorefrontTraffic"},
     },
+    routes={"shop": ["/shop/"], "images": ["/shop/*/*/"], "api": ["/api/v1/storefronts/"]},
+    hooks={"hooks": ["order_changed", "advance_order", "list_obligations"], "frame": ["page_frame"]},
+    order_fields=["commission"],
+    panels=["cart_notices", "member_details", "dashboard_warnings"],
+    entry_panels=["offer_actions", "order_referral", "profile"],
 )

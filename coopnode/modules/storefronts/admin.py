@@ -41,6 +41,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/storefronts"
@@ -50,7 +51,7 @@ LICENSE_FIELDS = ("name", "members", "commission", "category", "tag", "countries
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the storefront management routes."""
-    node = admin.node
+    node, uploader = admin.node, ImageUploader(admin.node)
 
     # Overview
 
@@ -262,6 +263,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_add_item(request, member, sku, translate_message(error), 400)
         return see_other(ADD_ITEM_PATH, member=member, sku=sku, done="license_requested")
 
+    async def upload_logo(request: web.Request, form: Form) -> web.StreamResponse:
+        """Set the logo of the storefront whose key is in the field `sku`."""
+        digest, key = await uploader.store_form_file(request), form.get("sku", "")
+        if digest is None:
+            raise InvalidInputError("Choose a file first.")
+        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
+        storefront = next((candidate for candidate in storefronts if candidate.key == key), None)
+        if storefront is None:
+            raise NotFoundError("Storefront not found.")
+        await admin.execute(request, SetStorefront(storefront.name, key, logo=digest))
+        return see_other(f"{PATH}/{key}", done="saved")
+
+    yield admin.form_route(f"{PATH}/logo", upload_logo, SetStorefront, max_bytes=MAX_UPLOAD_BYTES)
     yield admin.page_route(PATH, show_overview, ListStorefronts)
     yield admin.form_route("/admin/storefront", save_storefront, SetStorefront)
     yield admin.form_route("/admin/storefront/remove", remove_storefront, RemoveStorefront)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views as storefront_views
@@ -19,14 +19,15 @@ from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontSectionView,
 )
 from coopnode.modules.storefronts.schemas import StorefrontSectionSchema
-from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import require_coop, respond_from_snapshot
 from coopnode.web.api.routing import bind_operation
+from coopnode.web.services.container import WebServices
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the storefront API routes."""
+    node, cache = services.node, services.cache
 
     async def list_storefronts(request: web.Request) -> web.Response:
         """Return a member's storefronts."""

@@ -26,7 +26,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageError, Transaction
 from coopnode.web.middleware.redirects import add_via, see_other
 from coopnode.web.middleware.responses import Handler, is_api_request
-from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
+from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, HOME_PAGE_KEY
 
 SAVE_INTERVAL_S = 30.0
 """Counts are saved in batches, because every write empties the response cache."""
@@ -52,7 +52,7 @@ class StorefrontTraffic(ModuleService):
             return await handler(request)
         domain = addresses.get_host_name(request.host)
         if key := self._can_serve(domain) and (await self._load_domains()).get(domain):
-            request[DOMAIN_STOREFRONT_KEY] = key
+            request[DOMAIN_STOREFRONT_KEY], request[HOME_PAGE_KEY] = key, "storefront"
         page = _STOREFRONT_PAGE.fullmatch(f"/shop/{key}" if key and request.path == "/" else request.path)
         if page and not page["embed"] and request.headers.get("Sec-Fetch-Dest") == "iframe":
             return see_other(f"/shop/{page['member'] or self.node.context.member_id.hex()}/{page['key']}/embed")

@@ -6,10 +6,9 @@ to the cart record the referring storefront. Every node serves every member's st
 
 from __future__ import annotations
 
-import re
 from collections import Counter
-from collections.abc import Sequence
-from functools import cache
+from collections.abc import Iterator, Sequence
+from functools import partial
 
 from aiohttp import hdrs, web
 
@@ -17,7 +16,7 @@ from coopnode.catalog import shipping_terms
 from coopnode.catalog.categories.tree import parse_category_id
 from coopnode.catalog.listing_views import ListingView, require_price
 from coopnode.catalog.models import ProductGrouping, SearchQuery
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
@@ -36,150 +35,141 @@ from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
-from coopnode.web.middleware.responses import Handler
-from coopnode.web.rendering import colors
 from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.headers import DEFAULT_CSP, DOMAIN_STOREFRONT_KEY
 from coopnode.web.rendering.templates import ContextBuilder, render_page
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.catalog import format_products
 from coopnode.web.shop.categories import list_result_categories, to_link
 
 LISTINGS_PER_PAGE = 24
 EMBED_TEMPLATE = "shop/storefront_embed.html"
-_THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")
 _SEARCHED_FIELDS = ("title", "brand", "member_name")
 _Section = StorefrontSectionView[ListingView]
 _Item = StorefrontItemView[ListingView]
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, show_coop_home: Handler) -> list[web.RouteDef]:
-    """Return the storefront page routes, and the home page, which is a storefront's on its own domain."""
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
+    """Return the storefront page routes."""
+    for path in ("/shop/{name}", "/shop/{member}/{name}"):
+        yield web.get(path, partial(show_storefront, services.node))
+    yield web.get("/shop/{member}/{name}/embed", partial(show_embed, services.node))
 
-    @cache
-    def get_search_service() -> SearchService:
-        return SearchService(node.indexer, node.context)
 
-    async def show_home(request: web.Request) -> web.StreamResponse:
-        """Show the storefront whose domain was requested, or else the co-op's home page."""
-        return await (show_storefront if DOMAIN_STOREFRONT_KEY in request else show_coop_home)(request)
+def _parse_storefront(node: NodeRuntime, request: web.Request) -> StorefrontReferral:
+    member, name = request.match_info.get("member"), request.match_info.get("name")
+    return StorefrontReferral(
+        node.context.member_id if member is None else parse_member_id(member),
+        name or request[DOMAIN_STOREFRONT_KEY],
+    )
 
-    def parse_storefront(request: web.Request) -> StorefrontReferral:
-        member, name = request.match_info.get("member"), request.match_info.get("name")
-        return StorefrontReferral(
-            node.context.member_id if member is None else parse_member_id(member),
-            name or request[DOMAIN_STOREFRONT_KEY],
+
+async def show_storefront(node: NodeRuntime, request: web.Request) -> web.Response:
+    """Show a storefront, by default one of this node's member. Query parameters: `q`, `category`, `after`."""
+    return await render_page(
+        node, node.catalog_cache, request, "shop/storefront.html", _prepare(node, request), cacheable=True
+    )
+
+
+async def show_embed(node: NodeRuntime, request: web.Request) -> web.Response:
+    """Show a storefront, one `section` or one `product` (member:sku) for a frame on a site that its owner named.
+
+    The browser enforces `frame-ancestors`. The Referer header serves only to explain a refusal in the frame.
+    """
+    referral, site = _parse_storefront(node, request), addresses.get_origin(request.headers.get(hdrs.REFERER, ""))
+    is_framed = request.headers.get("Sec-Fetch-Dest", "iframe") != "document"
+    try:
+        storefront = await node.read(
+            storefront_views.get_storefront, node.context, referral.member_id, referral.storefront
         )
-
-    async def show_storefront(request: web.Request) -> web.Response:
-        """Show a storefront, by default one of this node's member. Query parameters: `q`, `category`, `after`."""
-        return await render_page(node, catalog_cache, request, "shop/storefront.html", prepare(request), cacheable=True)
-
-    async def show_embed(request: web.Request) -> web.Response:
-        """Show a storefront, one `section` or one `product` (member:sku) for a frame on a site that its owner named.
-
-        The browser enforces `frame-ancestors`. The Referer header serves only to explain a refusal in the frame.
-        """
-        referral, site = parse_storefront(request), addresses.get_origin(request.headers.get(hdrs.REFERER, ""))
-        is_framed = request.headers.get("Sec-Fetch-Dest", "iframe") != "document"
-        try:
-            storefront = await node.read(
-                storefront_views.get_storefront, node.context, referral.member_id, referral.storefront
-            )
-        except NotFoundError as error:
-            return await render_refusal(request, error.message, 404)
-        if is_framed and site and site not in storefront.embed_origins and site.partition("://")[2] != request.host:
-            text = Message(
-                "{name} cannot be shown on {site}. Its owner can allow this site in the storefront's settings.",
-                name=storefront.name,
-                site=site,
-            )
-            return await render_refusal(request, text, 403)
-        build_storefront = prepare(request)
-
-        def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            values = build_storefront(tx, catalog) | {"is_embed": True, "self_title": storefront.name, "item": None}
-            sections, problem = values["all_sections"], None
-            items = [item for section in sections for item in section.items]
-            if product := request.query.get("product"):
-                values["item"] = _find_item(tx, node.context, catalog, referral.member_id, items, product)
-                items = [values["item"]] if values["item"] else []
-                problem = None if items else Message("This product is no longer available.")
-            elif key := request.query.get("section"):
-                sections = [section for section in sections if section.key == key]
-                values |= {"sections": sections, "products": [], "cursor": None}
-                items = sections[0].items if sections else []
-                problem = None if sections else Message("This storefront has no such section.")
-            return values | {"problem": problem, "earns_commission": any(item.commission_bp for item in items)}
-
-        page = await render_page(node, catalog_cache, request, EMBED_TEMPLATE, build, is_anonymous=True)
-        return _allow_framing(page, " ".join(("'self'", *storefront.embed_origins)))
-
-    async def render_refusal(request: web.Request, problem: Message | str, status: int) -> web.Response:
-        """Return a page that any site may frame, because it holds nothing but the message."""
-        values = {"problem": problem, "self_title": ""}
-        page = await render_page(
-            node, catalog_cache, request, EMBED_TEMPLATE, lambda *_: values, status=status, is_anonymous=True
+    except NotFoundError as error:
+        return await _render_refusal(node, request, error.message, 404)
+    if is_framed and site and site not in storefront.embed_origins and site.partition("://")[2] != request.host:
+        text = Message(
+            "{name} cannot be shown on {site}. Its owner can allow this site in the storefront's settings.",
+            name=storefront.name,
+            site=site,
         )
-        return _allow_framing(page, "*")
+        return await _render_refusal(node, request, text, 403)
+    build_storefront = _prepare(node, request)
 
-    def prepare(request: web.Request) -> ContextBuilder:
-        referral = parse_storefront(request)
-        member_id, name = referral.member_id, referral.storefront
-        text, category = catalog.parse_search_text(request), request.query.get("category", "")[:300]
+    def build(tx: Transaction, catalog: CatalogReader) -> Json:
+        values = build_storefront(tx, catalog) | {"is_embed": True, "self_title": storefront.name, "item": None}
+        sections, problem = values["all_sections"], None
+        items = [item for section in sections for item in section.items]
+        if product := request.query.get("product"):
+            values["item"] = _find_item(tx, node.context, catalog, referral.member_id, items, product)
+            items = [values["item"]] if values["item"] else []
+            problem = None if items else Message("This product is no longer available.")
+        elif key := request.query.get("section"):
+            sections = [section for section in sections if section.key == key]
+            values |= {"sections": sections, "products": [], "cursor": None}
+            items = sections[0].items if sections else []
+            problem = None if sections else Message("This storefront has no such section.")
+        return values | {"problem": problem, "earns_commission": any(item.commission_bp for item in items)}
 
-        def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            storefront = storefront_views.get_storefront(tx, node.context, member_id, name)
-            sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, lambda listing: listing)
-            query = SearchQuery(
-                text,
-                category=parse_category_id(category),
-                seller=member_id,
-                grouping=ProductGrouping.NONE,
-                group_variants=True,
-                limit=LISTINGS_PER_PAGE,
-                cursor=request.query.get("after", ""),
-            )
-            results = get_search_service().search(tx, query)
-            curated_matches = (
-                _search_curated(sections, text, member_id.hex()) if text and not request.query.get("after") else []
-            )
-            return {
-                "storefront": storefront,
-                "referral": referral,
-                "is_embed": False,
-                "build_guide": guides.build_guide,
-                "all_sections": sections,
-                "search_text": text,
-                "category": category,
-                "category_label": " › ".join(
-                    to_link(ancestor).label for ancestor in catalog.categories.list_ancestors(query.category)
-                ),
-                "categories": list_result_categories(
-                    catalog.categories,
-                    get_search_service().search(
-                        tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=1)
-                    ),
-                ),
-                "sections": [] if text or category else [section for section in sections if not section.relation],
-                "bundle_totals": {section.key: _get_bundle_totals(section) for section in sections},
-                "related_sections": _get_related_sections(sections),
-                "matching_items": curated_matches,
-                "products": format_products(catalog, results),
-                "total": results.total + len(curated_matches),
-                "cursor": results.cursor,
-                "seller": catalog.get_member(member_id),
-                "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
-            }
+    page = await render_page(node, node.catalog_cache, request, EMBED_TEMPLATE, build, is_anonymous=True)
+    return _allow_framing(page, " ".join(("'self'", *storefront.embed_origins)))
 
-        return build
 
-    return [
-        web.get("/", show_home),
-        web.get("/shop/{name}", show_storefront),
-        web.get("/shop/{member}/{name}", show_storefront),
-        web.get("/shop/{member}/{name}/embed", show_embed),
-        web.get("/theme/{color}.css", _serve_theme_css),
-    ]
+async def _render_refusal(node: NodeRuntime, request: web.Request, problem: Message | str, status: int) -> web.Response:
+    """Return a page that any site may frame, because it holds nothing but the message."""
+    values = {"problem": problem, "self_title": ""}
+    page = await render_page(
+        node, node.catalog_cache, request, EMBED_TEMPLATE, lambda *_: values, status=status, is_anonymous=True
+    )
+    return _allow_framing(page, "*")
+
+
+def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
+    referral = _parse_storefront(node, request)
+    member_id, name = referral.member_id, referral.storefront
+    text, category = catalog.parse_search_text(request), request.query.get("category", "")[:300]
+    search_service = SearchService(node.indexer, node.context)
+
+    def build(tx: Transaction, catalog: CatalogReader) -> Json:
+        storefront = storefront_views.get_storefront(tx, node.context, member_id, name)
+        sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, lambda listing: listing)
+        query = SearchQuery(
+            text,
+            category=parse_category_id(category),
+            seller=member_id,
+            grouping=ProductGrouping.NONE,
+            group_variants=True,
+            limit=LISTINGS_PER_PAGE,
+            cursor=request.query.get("after", ""),
+        )
+        results = search_service.search(tx, query)
+        curated_matches = (
+            _search_curated(sections, text, member_id.hex()) if text and not request.query.get("after") else []
+        )
+        return {
+            "storefront": storefront,
+            "referral": referral,
+            "is_embed": False,
+            "build_guide": guides.build_guide,
+            "all_sections": sections,
+            "search_text": text,
+            "category": category,
+            "category_label": " › ".join(
+                to_link(ancestor).label for ancestor in catalog.categories.list_ancestors(query.category)
+            ),
+            "categories": list_result_categories(
+                catalog.categories,
+                search_service.search(tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=1)),
+            ),
+            "sections": [] if text or category else [section for section in sections if not section.relation],
+            "bundle_totals": {section.key: _get_bundle_totals(section) for section in sections},
+            "related_sections": _get_related_sections(sections),
+            "matching_items": curated_matches,
+            "products": format_products(catalog, results),
+            "total": results.total + len(curated_matches),
+            "cursor": results.cursor,
+            "seller": catalog.get_member(member_id),
+            "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+        }
+
+    return build
 
 
 def _allow_framing(page: web.Response, ancestors: str) -> web.Response:
@@ -199,16 +189,6 @@ def _find_item(
         return listed
     commission_bp = SellerTerms(tx, context, seller).get_commission_bp(curator, sku, listing)
     return None if commission_bp is None else StorefrontItemView(listing, 1, "", commission_bp)
-
-
-async def _serve_theme_css(request: web.Request) -> web.Response:
-    """Return the stylesheet for an accent color and an optional banner color."""
-    text = request.match_info["color"]
-    if _THEME_COLORS.fullmatch(text) is None:
-        raise NotFoundError("Invalid color.")
-    headers = {"Cache-Control": "public, max-age=86400"}
-    css = colors.build_theme_css(*(int(color, 16) for color in text.split("-")))
-    return web.Response(text=css, content_type="text/css", headers=headers)
 
 
 def _get_bundle_totals(section: _Section) -> dict[str, int]:

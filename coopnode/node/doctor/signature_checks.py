@@ -5,7 +5,6 @@ A single flipped bit invalidates a signature, and a node that relayed such data 
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterator, Mapping
 
 from coopnode.core import local_coop_state
@@ -14,19 +13,25 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.crypto import identity, signing
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.goal_rooms import entry
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
-from coopnode.storage.integrity import CORRUPTION_ERRORS, SIGNED_TABLES, DeadlineCheck, SignedRow, iter_signed_rows
+from coopnode.storage.integrity import (
+    CORRUPTION_ERRORS,
+    MODULE_SIGNED_TABLES,
+    SIGNED_TABLES,
+    DeadlineCheck,
+    SignedRow,
+    iter_signed_rows,
+)
 
 
 def iter_corrupt_rows(
     tx: Transaction, membership_state: CoopMembership | None, is_timed_out: DeadlineCheck
 ) -> Iterator[tuple[str, SignedRow]]:
     """Yield (table, row) for each signed row that fails verification, until the time is up."""
-    for table in SIGNED_TABLES:
+    for table in (*SIGNED_TABLES, *MODULE_SIGNED_TABLES.list_names()):
         for row in iter_signed_rows(tx, table):
             if is_timed_out():
                 return
@@ -49,10 +54,8 @@ def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bo
         if row.kind == ItemKind.STATEMENT.value:
             statement = statements.decode_statement(row.data)
             return _is_signed_by_member(statement.signed, statement.kind, statement.member_id, membership_state)
-        if row.kind == "room_entries":
-            return (
-                row.private is None or hashlib.sha256(row.private).digest() == entry.decode_entry(row.data).payload_hash
-            )
+        if module_table := MODULE_SIGNED_TABLES.find(row.kind):
+            return module_table.is_intact(row)
         if row.kind == "messages":
             message = messages.decode_direct_message(row.data)
             if row.private is not None:

@@ -12,7 +12,6 @@ from coopnode.common import features
 from coopnode.common.features import get_modules
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.companies import notifications as company_emails
-from coopnode.modules.storefronts import commissions
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -95,7 +94,6 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     legal_texts.archive_quoted_texts(mailbox, order)
     treasury_reporting.record_order_sales(mailbox, thread_id, order)
     _set_timer(mailbox, thread_id, order)
-    commissions.record_commission(mailbox, thread_id, order)
     # Defer selling until a peer has confirmed that this node's stock is not stale.
     is_seller = any(side is OrderSide.SELLER for side, _ in sides)
     if (

@@ -11,7 +11,6 @@ from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.modules.storefronts import commissions
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -88,7 +87,6 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         return
     issuing.issue_automatic_invoice(mailbox, thread_id, order)
     details_email.queue_details(mailbox, thread_id, order)
-    commissions.report_commission(mailbox, thread_id, order)
 
 
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:

@@ -15,11 +15,8 @@ from coopnode.governance.views import GovernanceView
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.moderation import decisions
-from coopnode.modules.goal_rooms import operations as room_operations
-from coopnode.modules.goal_rooms.rpc_schemas import ListRfqResponses, ListRooms
+from coopnode.modules.goal_rooms.rpc_schemas import ListRfqResponses
 from coopnode.modules.rfqs import responses as rfq_responses
-from coopnode.modules.storefronts.licenses import list_licenses
-from coopnode.modules.storefronts.rpc_schemas import ListLicenses
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
@@ -54,7 +51,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id, include_hidden=True)
-            rooms = room_operations.list_rooms(tx, node.context, ListRooms()).rooms
             return {
                 "shop": shop,
                 "moderation": decisions.get_tasks(tx, node.context),
@@ -75,12 +71,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),
                 "publication": publication_status.get_publication_status(tx, node.context),
-                "rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS],
                 "rfq_response_count": sum(
                     response.room is None and response.is_rfq_open
                     for response in rfq_responses.list_rfq_responses(tx, node.context, ListRfqResponses()).received
                 ),
-                "license_request_count": len(list_licenses(tx, node.context, ListLicenses()).incoming_requests),
             }
 
         return await admin.render_page(request, "admin/dashboard.html", build)

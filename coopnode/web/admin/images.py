@@ -6,20 +6,16 @@ Images are downscaled and referenced by hash. Other nodes fetch them on demand a
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from functools import cached_property
 from typing import IO
 
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.core import own_records
-from coopnode.modules.storefronts.rpc_schemas import ListStorefronts, SetStorefront
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage.image_store import MB, ImageStore
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware.redirects import see_other
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
@@ -59,22 +55,3 @@ class ImageUploader:
             raise InvalidInputError("This image is too large. Resize it and try again.")
         own_records.check_disk_quota(self._node.context)
         return self._image_store.add_own_image(data)
-
-
-def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the route for logo uploads."""
-    uploader = ImageUploader(admin.node)
-
-    async def upload_logo(request: web.Request, form: Form) -> web.StreamResponse:
-        """Set the logo of the storefront whose key is in the field `sku`."""
-        digest, key = await uploader.store_form_file(request), form.get("sku", "")
-        if digest is None:
-            raise InvalidInputError("Choose a file first.")
-        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
-        storefront = next((candidate for candidate in storefronts if candidate.key == key), None)
-        if storefront is None:
-            raise NotFoundError("Storefront not found.")
-        await admin.execute(request, SetStorefront(storefront.name, key, logo=digest))
-        return see_other(f"/admin/storefronts/{key}", done="saved")
-
-    yield admin.form_route("/admin/storefronts/logo", upload_logo, SetStorefront, max_bytes=MAX_UPLOAD_BYTES)

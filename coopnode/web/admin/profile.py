@@ -1,4 +1,4 @@
-"""Admin pages for the shop's public profile and testimonials."""
+"""Admin pages for the shop's public profile."""
 
 from __future__ import annotations
 
@@ -14,8 +14,6 @@ from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import testimonial_operations
-from coopnode.modules.goal_rooms.rpc_schemas import HideTestimonial, ListTestimonials, PublishTestimonial
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
@@ -46,7 +44,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "logo": member["profile"].get("logo"),
                 "shop_name": admin.node.settings.load_saved().name,
                 "error_message": error_message,
-                "received": testimonial_operations.list_testimonials(tx, admin.node.context, ListTestimonials()),
             }
 
         return await admin.render_page(request, "admin/profile.html", build, status=status)
@@ -64,20 +61,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, translate_message(error), 400)
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
 
-    async def publish_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
-        """Publish a buyer's testimonial."""
-        await admin.execute(request, PublishTestimonial(form.get("key", "")))
-        return see_other("/admin/profile", done="saved")
-
-    async def hide_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
-        """Unpublish a testimonial."""
-        await admin.execute(request, HideTestimonial(form.get("key", "")))
-        return see_other("/admin/profile", done="gone")
-
-    yield admin.page_route("/admin/profile", show_profile, ListTestimonials)
+    yield admin.page_route("/admin/profile", show_profile, GetProfile)
     yield admin.form_route("/admin/profile", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
-    yield admin.form_route("/admin/testimonials", publish_testimonial, PublishTestimonial)
-    yield admin.form_route("/admin/testimonials/hide", hide_testimonial, HideTestimonial)
 
 
 async def update_profile_name(node: NodeRuntime, name: str) -> None:

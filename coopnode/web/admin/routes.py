@@ -10,8 +10,6 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogCache
-from coopnode.modules.shopping.reorder import admin as reorder
-from coopnode.modules.shopping.service import ShoppingService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin import (
     account,
@@ -23,7 +21,6 @@ from coopnode.web.admin import (
     discounts,
     governance,
     guests,
-    images,
     integrations,
     inventory,
     inventory_export,
@@ -58,7 +55,7 @@ from coopnode.web.admin import (
 from coopnode.web.admin.auth import AdminAuth
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> Iterator[web.RouteDef]:
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
     """Return all admin routes."""
     admin = AdminAuth(node, cache)
     for module in (
@@ -72,7 +69,6 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         product_editor,
         inventory_import,
         inventory_export,
-        images,
         integrations,
         jobs,
         profile,
@@ -104,4 +100,3 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         onboarding,
     ):
         yield from module.create_routes(admin)
-    yield from reorder.create_routes(admin, shopping)

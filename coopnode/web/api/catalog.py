@@ -46,7 +46,7 @@ from coopnode.web.services import listing_lookup
 from coopnode.web.services.proofs import ProofService
 
 with lazy_imports():
-    from coopnode.modules.goal_rooms import testimonials
+    from coopnode.catalog import testimonials
     from coopnode.modules.rfqs import records as shopping_rfqs
     from coopnode.modules.shopping import views as shopping_views
     from coopnode.web.api import openapi

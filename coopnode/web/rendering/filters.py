@@ -17,7 +17,6 @@ from markupsafe import Markup, escape
 
 from coopnode.catalog import opening_hours, unit_prices, variants
 from coopnode.catalog.listing_views import ListingView, PriceView, require_price
-from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, regions, units
 from coopnode.common.i18n import format_day
@@ -27,9 +26,6 @@ from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import PolicyParameterSchema
-from coopnode.modules.shopping import labels as shopping_labels
-from coopnode.modules.shopping import trip_export
-from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
@@ -109,14 +105,6 @@ def format_age(age_s: int) -> str:
 def is_stale(age_s: int | None) -> bool:
     """Return whether a seller's catalog is old enough to warn buyers. None, for no catalog, is not."""
     return age_s is not None and age_s > DAY
-
-
-def format_optimality_gap(trip: ShoppingTrip) -> str:
-    """Describe how close a shopping trip plan is to optimal. The plan must come from the exact solver."""
-    assert trip.optimality is not None
-    return shopping_labels.describe_optimality(
-        trip.optimality, format_money(trip.optimality.gap_minor or 0, trip.currency)
-    )
 
 
 def format_price(price: PriceSchema | UnitPriceSchema | PriceView) -> str:
@@ -388,11 +376,6 @@ def format_clock_time(moment: datetime) -> str:
     return f"{moment:%H:%M}"
 
 
-def get_geo_uri(place: SearchLocation) -> str:
-    """Return a geo URI (RFC 5870), which opens a phone's map app."""
-    return f"geo:{','.join(trip_export.format_coordinates(place))}"
-
-
 FILTERS: dict[str, Callable[..., Any]] = {
     "age": format_age,
     "as_options": lambda values: [(value, value) for value in values],
@@ -407,16 +390,13 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "decision_class": format_decision_class,
     "delivered_price": estimate_delivered_price,
     "distance": format_distance,
-    "drawbacks": shopping_labels.describe_drawbacks,
     "duration": governance_labels.format_duration,
-    "geo_uri": get_geo_uri,
     "gross_price_minor": get_gross_price_minor,
     "hostname": get_hostname,
     "image_path": get_image_path,
     "image_sources": image_processing.list_image_sources,
     "initial": get_initial,
     "integer": count,
-    "item_quantity": shopping_labels.format_item_quantity,
     "language_name": lambda code: dict(regions.list_languages()).get(code, code),
     "product_title": variants.get_product_title,
     "listing_path": get_listing_path,
@@ -425,11 +405,9 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "member_status": format_member_status,
     "next_action": order_descriptions.get_next_action_label,
     "number": format_number,
-    "offer_quantity": shopping_labels.format_offer_quantity,
     "measure_unit": unit_prices.get_measure_unit,
     "message": render_message,
     "opening_hours": opening_hours.format_opening_hours,
-    "optimality_gap": format_optimality_gap,
     "order_status": order_descriptions.get_status_label,
     "percent": format_percent,
     "plain_amount": format_amount,
@@ -446,8 +424,6 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "time": format_clock_time,
     "time_until": format_time_until,
     "translate": i18n.translate_message,
-    "travel_mode": shopping_labels.get_mode_label,
     "unavailable_reason": order_descriptions.get_unavailable_label,
-    "unfulfilled_reason": shopping_labels.describe_unfulfilled,
     "unit_price": format_unit_price,
 }

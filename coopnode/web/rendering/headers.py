@@ -16,6 +16,8 @@ CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Seq
 """Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
 DOMAIN_STOREFRONT_KEY = web.RequestKey("storefront", str)
 """Request key for the storefront of this member whose own domain was requested."""
+HOME_PAGE_KEY = web.RequestKey("home_page", str)
+"""Request key for the name of one of the `web.hooks.HOME_PAGES`."""
 LANGUAGE_COOKIE = "language"
 
 

@@ -14,13 +14,10 @@ from markupsafe import Markup
 
 from coopnode.common import i18n, units
 from coopnode.common.money import format_number
-from coopnode.modules.shopping.match_models import LineMatch, SellerOffer
-from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.orders import quotes
-from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
@@ -219,12 +216,6 @@ def render_transfer_qr(payment: OrderPaymentSchema) -> Markup:
 # Add-to-cart forms
 
 
-def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
-    """Return the form fields that add the cheapest offer for each line of a shopping list to the cart."""
-    offers = (match.cheapest_product.best_offer for match in matches if match.cheapest_product is not None)
-    return [("add", _format_cart_item(offer, offer.quantity)) for offer in offers if offer.cost_minor is not None]
-
-
 def get_reorder_cart_fields(orders: Sequence[OrderView]) -> list[tuple[str, str]]:
     """Return the form fields that add these orders' products to the cart.
 
@@ -244,31 +235,7 @@ def get_cart_fields(items: Iterable[tuple[str, Quantity, str]]) -> list[tuple[st
     ]
 
 
-def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
-    """Return the form fields that add a shopping trip plan's items to the cart, with its shipping or pickup choices."""
-    shipping_fields = [
-        ("shipping_method", f"{shipment.seller.member}:{shipment.shipping_terms.name}") for shipment in plan.deliveries
-    ]
-    shipping_sellers = {shipment.seller.member for shipment in plan.deliveries}
-    shipping_fields += [
-        ("shipping_method", f"{visit.seller.member}:{PICKUP_METHOD_NAME}")
-        for visit in plan.visits
-        if visit.seller.member not in shipping_sellers
-    ]
-    items = [item for visit in plan.visits for item in visit.items]
-    items += [item for shipment in plan.deliveries for item in shipment.items]
-    return [*shipping_fields, *(("add", _format_cart_item(item.offer, item.quantity)) for item in items)]
-
-
-def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
-    if offer.pack.bulk_unit_size:  # a plan may use fractions of loose goods, but orders need whole units
-        quantity = -(-offer.pack.size * quantity // offer.pack.bulk_unit_size)
-    return f"{offer.listing['member']}:{quantity}:{offer.listing['sku']}"
-
-
 FILTERS: dict[str, Callable[..., Any]] = {
-    "list_cart_fields": get_list_cart_fields,
-    "plan_cart_fields": get_plan_cart_fields,
     "reorder_cart_fields": get_reorder_cart_fields,
     "is_unshipped": is_unshipped,
     "milestones": list_milestones,

@@ -41,7 +41,7 @@ class PanelPage:
 @jinja2.pass_context
 def render_panels(context: jinja2.runtime.Context, slot: str, **arguments: object) -> Markup:
     """Render a slot. A panel that fails is logged and replaced by a notice. Import macros that call it with context."""
-    page: PanelPage | None = context["panel_page"]  # None on pages without a database
+    page: PanelPage | None = context.get("panel_page")  # None without a database; entry panels need none
     parts = []
     for module in _list_modules(slot):
         is_active = page is not None and slot in module.panels and page.tx.modules.is_active(module)

@@ -30,8 +30,6 @@ from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
-from coopnode.modules.goal_rooms import filters as goal_room_filters
-from coopnode.modules.storefronts import frame as storefront_frame
 from coopnode.node import audit_descriptions
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -40,9 +38,11 @@ from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import sponsors
+from coopnode.web.hooks import page_frame
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
+from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.rendering.panels import PanelPage, render_panels
 from coopnode.web.shop import json_ld
@@ -160,7 +160,6 @@ def _create_jinja_environment() -> jinja2.Environment:
             **governance_filters.FILTERS,
             **order_filters.FILTERS,
             **treasury_filters.FILTERS,
-            **goal_room_filters.FILTERS,
         }
     )
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
@@ -254,6 +253,7 @@ async def render_page(
             return current is not None and current.can(Permission(name))
 
         catalog = open_catalog(tx, node.context, cache, load_customer_id(tx, node, visitor))
+        panel_page = PanelPage(tx, node, catalog, request)
         common = {
             "coop": node.context.config.name if membership is None else membership.roster.name,
             "branding": read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER)),
@@ -273,7 +273,7 @@ async def render_page(
             "is_logged_in": is_logged_in,
             "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,
-            "panel_page": PanelPage(tx, node, catalog, request),
+            "panel_page": panel_page,
             "module_pages": partial(_list_module_pages, tx),
             "current_user": None if current is None else users.build_user_view(tx, current.user),
             "list_security_changes": lambda: audit.list_recent_changes(
@@ -285,10 +285,10 @@ async def render_page(
             "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",
         }
         values = build(tx, catalog)
-        referral = values.get("referral") or storefront_frame.get_referral(request, node.context)
-        frame = referral and storefront_frame.load_frame(tx, node.context, catalog, request, referral)
+        referral = values.get("referral") or get_referral(request, node.context)
+        frame = referral and page_frame.run_until_result(tx, panel_page, referral)
         if frame and not template.startswith("admin/"):
-            common |= {"frame": frame, "site_name": frame.storefront.name}
+            common |= {"frame": frame, "site_name": frame.name}
         page = _render_html(visitor, status, template, **{"site_name": common["coop"], **common, **values})
         if is_logged_in or catalog.customer_id:  # any page can then show confidential data
             page.headers.update({"Cache-Control": "no-store", "X-Robots-Tag": "noindex"})

@@ -1,7 +1,6 @@
 """Checkout service for the web pages and API: cart estimates, order placement and guest limits.
 
-Guests are anonymous, and each order or goal room creates work for a seller. Both are therefore limited by a
-`GuestQuota`; actions in a room are limited per guest.
+Guests are anonymous, and each order creates work for a seller. Their orders are therefore limited by a `GuestQuota`.
 """
 
 from __future__ import annotations
@@ -16,9 +15,7 @@ from aiohttp import web
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -34,11 +31,8 @@ from coopnode.sales.schemas import (
     TransferFileRequest,
 )
 from coopnode.storage import Transaction
-from coopnode.web.middleware.rate_limit import ClientRateLimiter
 from coopnode.web.services.guest_quota import GuestQuota
 
-MAX_ROOM_ACTIONS_PER_MINUTE = 30
-"""Limit per guest. This node signs each action and sends it to all participants."""
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
 """How long checkout waits for sellers to respond. Most do within a second."""
 AWAITING_SELLER = (OrderStatus.REQUESTED, OrderStatus.ORDERED)
@@ -57,13 +51,6 @@ class CheckoutService:
             Message("Too many orders were placed in the last hour. Try again later. Your cart has been kept."),
             disabled=Message("This site does not accept guest orders. Try another member's site."),
         )
-        self._room_quota = GuestQuota(
-            node,
-            lambda tx, since_ms: tx.table(GoalRoomTable).count_guest_rooms(since_ms),
-            Message("Too many requests in the last hour. Try again later."),
-            disabled=Message("Guests cannot open goal rooms on this site. Try another member's site."),
-        )
-        self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
 
     @property
     def accepts_guests(self) -> bool:
@@ -134,16 +121,6 @@ class CheckoutService:
             await self._checkout_quota.acquire(request)
         if await self._node.run_action(place):
             await _wait_while(self._node, lambda tx: _is_response_expected(tx, access_token))
-
-    async def check_room_limit(self, request: web.Request) -> None:
-        """Count a guest's new goal room or invitation against the hourly quota. Raises NodeError."""
-        await self._room_quota.acquire(request)
-
-    def check_action_limit(self, guest: RoomGuestRow) -> None:
-        """Count a guest's goal room action. Raises NodeError if the guest has exceeded the per-minute limit."""
-        now_ms = self._node.context.env.monotonic_ms()
-        if self._action_limiter.acquire(f"{guest.room_id.hex()} {guest.seat}", now_ms).wait_ms:
-            raise NodeError("Too many actions. Wait a minute and try again.", status=429, code="slow")
 
 
 async def wait_for_payment_links(node: NodeRuntime, access_token: str) -> None:

@@ -4,18 +4,13 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from contextlib import AsyncExitStack
 from functools import cached_property
 from typing import Any, TypeVar
 
-from aiohttp import web
-
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 
 with lazy_imports():
-    from coopnode.modules.shopping import service as shopping_service
     from coopnode.web.services import checkout as checkout_service
 
 T = TypeVar("T")
@@ -26,9 +21,7 @@ class WebServices:
 
     def __init__(self, node: NodeRuntime) -> None:
         self.node = node
-        self.cache = CatalogCache()
-        self.cleanup = AsyncExitStack()
-        """Closed when the application stops."""
+        self.cache = node.catalog_cache
         self._services: dict[object, Any] = {}
         self._lock = threading.RLock()  # routes are created on worker threads
 
@@ -41,17 +34,6 @@ class WebServices:
             return service
 
     @cached_property
-    def shopping(self) -> shopping_service.ShoppingService:
-        """Matches shopping lists and plans trips."""
-        return shopping_service.ShoppingService(self.node, self.cache)
-
-    @cached_property
     def checkout(self) -> checkout_service.CheckoutService:
         """Prices carts and places guests' orders."""
         return checkout_service.CheckoutService(self.node, self.cache)
-
-    async def close(self, app: web.Application) -> None:
-        """Release what the services hold."""
-        await self.cleanup.aclose()
-        if "shopping" in vars(self):
-            await self.shopping.close(app)

@@ -9,12 +9,12 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Iterator
-from functools import cache
+from functools import cached_property
 from hashlib import sha256
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import (
@@ -28,11 +28,6 @@ from coopnode.common.image_processing import (
 )
 from coopnode.core import own_records
 from coopnode.core.rpc import parse_member_id
-from coopnode.governance import guide_markup
-from coopnode.modules.guides import operations as guide_pages
-from coopnode.modules.guides.brands import operations as brands
-from coopnode.modules.storefronts import views as storefront_views
-from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
@@ -41,6 +36,7 @@ from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.api import catalog
+from coopnode.web.services.container import WebServices
 
 SIZES = {"small": THUMBNAIL_SIZE_PX, "medium": CARD_SIZE_PX, "large": LARGE_SIZE_PX}
 YEAR_S = 365 * DAY_S
@@ -52,36 +48,89 @@ NOT_FOUND_MESSAGE = "Image not found."
 _HASH = re.compile(r"[0-9a-f]{64}")
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
+class ImageProxy:
+    """Serves resized images. Pass it only sources that a member has signed, never one from the request."""
+
+    def __init__(self, services: WebServices) -> None:
+        self._node = services.node
+        self._resize_slots = asyncio.Semaphore(MAX_CONCURRENT_RESIZES)
+        self._in_flight: dict[str, asyncio.Task[bytes | None]] = {}
+        """Running fetch-and-resize tasks by cache key."""
+
+    @cached_property
+    def _store(self) -> ImageStore:
+        return ImageStore(self._node.context.data_dir.images, self._node.context.config.max_images_mb * MB)
+
+    @cached_property
+    def _fetcher(self) -> ImageFetcher:
+        return ImageFetcher(self._node, self._node.forwarder)
+
+    async def respond(self, member_id: bytes, source: str | None, size_px: int, max_age_s: int) -> web.Response:
+        """Return the image at a URL, or with a hex SHA-256 on a member's node. Raises NotFoundError, also for None."""
+        if not source:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return create_image_response(await self._get_resized(member_id, source, size_px), max_age_s)
+
+    def find_original(self, digest: str) -> tuple[bytes, bytes | None]:
+        """Return the member on this machine who has an image, and the image, or None."""
+        if (data := self._store.get_own_image(digest)) is None:
+            for service in self._node.services:
+                for member_id, data_dir in service.list_hosted_members().items():
+                    if (data := ImageStore(data_dir.images).get_own_image(digest)) is not None:
+                        return member_id, data
+        return self._node.context.member_id, data
+
+    async def _get_resized(self, member_id: bytes, source: str, size_px: int) -> bytes:
+        """Return a resized image, from the cache if possible. Raises NotFoundError."""
+        cache_key = f"{sha256(source.encode()).hexdigest()}-{size_px}"
+        data = await asyncio.to_thread(self._store.get_cached_image, cache_key)
+        if data is None:
+            if cache_key not in self._in_flight:
+                self._in_flight[cache_key] = asyncio.create_task(
+                    self._fetch_and_resize(member_id, source, size_px, cache_key)
+                )
+                self._in_flight[cache_key].add_done_callback(lambda _: self._in_flight.pop(cache_key))
+            data = await asyncio.shield(
+                self._in_flight[cache_key]
+            )  # one client disconnecting must not cancel the shared task
+        if data is None:
+            raise NotFoundError(NOT_FOUND_MESSAGE)
+        return data
+
+    async def _fetch_and_resize(self, member_id: bytes, source: str, size_px: int, cache_key: str) -> bytes | None:
+        """Fetch, resize and cache an image. Returns None if it is unavailable or invalid."""
+        original_data = await self._fetch_original(member_id, source)
+        if original_data is None:
+            return None
+        try:
+            async with self._resize_slots:
+                data = await asyncio.to_thread(resize_image, original_data, size_px)
+        except InvalidInputError:
+            self._fetcher.record_failure(member_id, source)  # otherwise every page view would fetch it again
+            return None
+        await asyncio.to_thread(self._store.cache_image, cache_key, data)
+        return data
+
+    async def _fetch_original(self, member_id: bytes, source: str) -> bytes | None:
+        if "://" in source:
+            return await self._fetcher.fetch_from_url(member_id, source, MAX_IMAGE_BYTES)
+        if not _HASH.fullmatch(source):
+            return None
+        _, local = await asyncio.to_thread(self.find_original, source)
+        return local or await self._fetcher.fetch_from_member(member_id, source)
+
+
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the image routes."""
-    resize_slots = asyncio.Semaphore(MAX_CONCURRENT_RESIZES)
-    in_flight: dict[str, asyncio.Task[bytes | None]] = {}
-    """Running fetch-and-resize tasks by cache key."""
-
-    @cache
-    def get_image_store() -> ImageStore:
-        return ImageStore(node.context.data_dir.images, node.context.config.max_images_mb * MB)
-
-    @cache
-    def get_fetcher() -> ImageFetcher:
-        return ImageFetcher(node, node.forwarder)
+    node, catalog_cache, images = services.node, services.cache, services.get(ImageProxy)
 
     async def get_original(request: web.Request) -> web.Response:
         """Return an image of this member or one of its tenants by SHA-256. Used by other nodes."""
         digest = request.match_info["hash"]
-        member_id, data = await asyncio.to_thread(find_original, digest)
+        member_id, data = await asyncio.to_thread(images.find_original, digest)
         if data is None or await node.read(is_on_hold, member_id, bytes.fromhex(digest)):
             raise NotFoundError(NOT_FOUND_MESSAGE)
         return create_image_response(data, YEAR_S)
-
-    def find_original(digest: str) -> tuple[bytes, bytes | None]:
-        """Return the member on this machine who has an image, and the image, or None."""
-        if (data := get_image_store().get_own_image(digest)) is None:
-            for service in node.services:
-                for member_id, data_dir in service.list_hosted_members().items():
-                    if (data := ImageStore(data_dir.images).get_own_image(digest)) is not None:
-                        return member_id, data
-        return node.context.member_id, data
 
     def is_on_hold(tx: Transaction, member_id: bytes, digest: bytes) -> bool:
         """Return whether a member is not shown, or the encoded record of a held listing contains the hash."""
@@ -103,36 +152,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         size_px = SIZES.get(request.query.get("size", ""), THUMBNAIL_SIZE_PX)
         listing = await node.read(lambda tx: CatalogReader(tx, node.context, catalog_cache).get_listing(member_id, sku))
         source = None if listing is None or not node.context.config.images else get_image_source(listing, index)
-        if source is None:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}, index) else HOUR_S
-        return create_image_response(await get_resized(member_id, source, size_px), max_age_s)
-
-    async def get_storefront_logo(request: web.Request) -> web.Response:
-        """Return a storefront's logo."""
-        member_id, storefront_key = parse_member_id(request.match_info["member"]), request.match_info["name"]
-        storefront = await node.read(
-            lambda tx: storefront_views.get_storefront(tx, node.context, member_id, storefront_key)
-        )
-        if storefront.logo is None:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        max_age_s = YEAR_S if request.query.get("v") == storefront.logo[:12] else HOUR_S
-        return create_image_response(await get_resized(member_id, storefront.logo, THUMBNAIL_SIZE_PX), max_age_s)
-
-    async def get_storefront_image(request: web.Request) -> web.Response:
-        """Return an image in the text of a storefront's section."""
-        member_id, key = parse_member_id(request.match_info["member"]), request.match_info["name"]
-
-        def find_url(tx: Transaction) -> str | None:
-            storefront_views.get_storefront(tx, node.context, member_id, key)
-            sections = storefront_views.load_sections(tx, node.context, member_id, key)
-            text = "\n".join(section.record.get("text", "") for section in sections)
-            return guide_markup.extract_images(text).get(request.match_info["image"])
-
-        source = await node.read(find_url) if node.context.config.images else None
-        if source is None:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        return create_image_response(await get_resized(member_id, source, LARGE_SIZE_PX), YEAR_S)
+        return await images.respond(member_id, source, size_px, max_age_s)
 
     async def get_logo(request: web.Request) -> web.Response:
         """Return a member's logo, or an image on the member's node that is the co-op's logo or is proposed as such."""
@@ -145,73 +166,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
         if f"{member_id.hex()}/{digest}" not in node.context.list_branding_logos() and not await node.read(is_logo):
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        return create_image_response(await get_resized(member_id, digest, THUMBNAIL_SIZE_PX), YEAR_S)
-
-    async def get_guide_image(request: web.Request) -> web.Response:
-        """Return an image in a guide, by the name the guide uses for it."""
-        image_name, images_enabled = request.match_info["image"], node.context.config.images
-        source = (
-            await node.read(guide_pages.find_guide_image_url, node.context, request.match_info["name"], image_name)
-            if images_enabled
-            else None
-        )
-        if source is None:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        return create_image_response(await get_resized(b"", source, LARGE_SIZE_PX), YEAR_S)
-
-    async def get_brand_logo(request: web.Request) -> web.Response:
-        """Return the logo of a co-op brand."""
-        all_brands = await node.read(brands.load_brands, node.context)
-        brand = all_brands.get(request.match_info["name"])
-        if brand is None or not brand.logo_url or not node.context.config.images:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        max_age_s = YEAR_S if request.query.get("v") == brand.logo_version else HOUR_S
-        return create_image_response(await get_resized(b"", brand.logo_url, THUMBNAIL_SIZE_PX), max_age_s)
-
-    async def get_resized(member_id: bytes, source: str, size_px: int) -> bytes:
-        """Return a resized image, from the cache if possible. Raises NotFoundError."""
-        cache_key = f"{sha256(source.encode()).hexdigest()}-{size_px}"
-        data = await asyncio.to_thread(get_image_store().get_cached_image, cache_key)
-        if data is None:
-            if cache_key not in in_flight:
-                in_flight[cache_key] = asyncio.create_task(fetch_and_resize(member_id, source, size_px, cache_key))
-                in_flight[cache_key].add_done_callback(lambda _: in_flight.pop(cache_key))
-            data = await asyncio.shield(
-                in_flight[cache_key]
-            )  # one client disconnecting must not cancel the shared task
-        if data is None:
-            raise NotFoundError(NOT_FOUND_MESSAGE)
-        return data
-
-    async def fetch_and_resize(member_id: bytes, source: str, size_px: int, cache_key: str) -> bytes | None:
-        """Fetch, resize and cache an image. Returns None if it is unavailable or invalid."""
-        original_data = await fetch_original(member_id, source)
-        if original_data is None:
-            return None
-        try:
-            async with resize_slots:
-                data = await asyncio.to_thread(resize_image, original_data, size_px)
-        except InvalidInputError:
-            get_fetcher().record_failure(member_id, source)  # otherwise every page view would fetch it again
-            return None
-        await asyncio.to_thread(get_image_store().cache_image, cache_key, data)
-        return data
-
-    async def fetch_original(member_id: bytes, source: str) -> bytes | None:
-        if "://" in source:
-            return await get_fetcher().fetch_from_url(member_id, source, MAX_IMAGE_BYTES)
-        if not _HASH.fullmatch(source):
-            return None
-        _, local = await asyncio.to_thread(find_original, source)
-        return local or await get_fetcher().fetch_from_member(member_id, source)
+        return await images.respond(member_id, digest, THUMBNAIL_SIZE_PX, YEAR_S)
 
     yield web.get("/images/{hash}", get_original)
     yield web.get("/image/{member}/{sku:.*}", get_listing_image)
     yield web.get("/logo/{member}/{hash}", get_logo)
-    yield web.get("/shop/{member}/{name}/logo", get_storefront_logo)
-    yield web.get("/shop/{member}/{name}/image/{image}", get_storefront_image)
-    yield web.get("/guides/{name}/image/{image}", get_guide_image)
-    yield web.get("/brands/{name}/logo", get_brand_logo)
 
 
 def create_image_response(data: bytes, max_age_s: int) -> web.Response:

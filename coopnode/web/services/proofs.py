@@ -18,7 +18,7 @@ from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.web.services import listing_lookup
 
 with lazy_imports():
-    from coopnode.modules.goal_rooms import testimonials
+    from coopnode.catalog import testimonials
 
 MAX_CACHED_PROOFS = 100
 

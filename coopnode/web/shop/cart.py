@@ -16,8 +16,6 @@ from coopnode.common.money import parse_quantity_input
 from coopnode.common.regions import list_countries, parse_country
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import views as storefront_views
-from coopnode.modules.storefronts.frame import get_referral
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart import checkout as cart_checkout
@@ -32,6 +30,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
@@ -79,7 +78,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
                 "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
-                "notices": storefront_views.list_revoked_items(tx, node.context, catalog, cart),
                 "error_message": error_message,
             }
 

@@ -28,17 +28,17 @@ from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
-from coopnode.modules.guides.brands import operations as brands
-from coopnode.modules.storefronts import views as storefront_views
-from coopnode.modules.storefronts.frame import get_referral
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.discounts.pricing import include_contract_offers
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
+from coopnode.web.hooks import HOME_PAGES
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
 from coopnode.web.rendering.filters import get_gross_price_minor, get_image_path
+from coopnode.web.rendering.frames import get_referral
+from coopnode.web.rendering.headers import HOME_PAGE_KEY
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services.locations import look_up_location
@@ -59,6 +59,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
 
     async def show_home(request: web.Request) -> web.Response:
         """Show the home page, or search results if there is a query string."""
+        if HOME_PAGE_KEY in request and (show_page := HOME_PAGES.find(request[HOME_PAGE_KEY])):
+            return await show_page(node, request)
         if request.query_string:
             return await show_search(request)
 
@@ -158,7 +160,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "is_comparison": False,
                 "product_id": product_details.get_product_id(listing),
                 "note": "",
-                "notices": storefront_views.list_revoked_items(tx, node.context, catalog, selection),
+                "selection": selection,
             }
 
         return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=True)
@@ -198,7 +200,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             "sellers": _get_seller_details(tx, catalog, offers, distances),
             "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
             "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
-            "coop_brand": brands.get_listing_brand(tx, node.context, catalog, offer),
         }
 
     def _get_seller_details(

@@ -27,7 +27,6 @@ from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import views as storefront_views
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from coopnode.sales import addresses
@@ -217,7 +216,7 @@ class _CheckoutPage:
                 "form": state.form,
                 "errors": state.errors,
                 "changes": state.changes,
-                "notices": storefront_views.list_revoked_items(tx, self._node.context, catalog, state.cart),
+                "cart": state.cart,
                 "countries": list_countries(addresses.list_country_codes()),
                 "get_address_rules": addresses.get_address_rules,
                 "is_member": state.is_member,

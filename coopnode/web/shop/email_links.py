@@ -14,13 +14,13 @@ from coopnode.catalog.queries import CatalogCache
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.moderation import reports
-from coopnode.modules.goal_rooms import guest_links
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailLinkPurpose, EmailSubscription
 from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
+from coopnode.web.hooks import find_subscription_page
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.shop.cart import mark_no_store
@@ -72,8 +72,8 @@ def _get_private_path(tx: Transaction, context: NodeContext, subscription: Email
     if tx.email_subscriptions.get_consent(subscription_id) is not EmailConsent.NONE:
         if token := order_notifications.get_access_token(tx, context, subscription_id):
             return f"/order/{token}"
-        if token := guest_links.get_subscriber_token(tx, context, subscription_id):
-            return f"/room/{token}"
+        if path := find_subscription_page.run_until_result(tx, context, subscription_id):
+            return path
         if tx.listing_reports.get(subscription_id) is not None:
             return f"/report/{reports.make_token(context, subscription_id)}"
     raise NotFoundError("This link is invalid or has expired.")

@@ -6,13 +6,11 @@ from functools import cache
 
 from aiohttp import web
 
-from coopnode.catalog import shipping_terms
+from coopnode.catalog import shipping_terms, testimonials
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.goal_rooms import testimonials
-from coopnode.modules.storefronts import views as storefront_views
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
@@ -67,7 +65,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "testimonials": published,
                 "membership": membership.roster.members[member_id],
                 "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
-                "storefronts": storefront_views.list_storefronts(tx, node.context, member_id),
                 **get_seller_showcase(get_search_service(), tx, catalog, member_id, SHOWCASE_SIZE),
             }
 

@@ -22,7 +22,6 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.storefronts.frame import get_referral
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import RejectionReason
@@ -40,6 +39,7 @@ from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.web.admin.auth import AdminAuth, read_form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.templates import get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from aiohttp import web
@@ -9,14 +10,9 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
-from coopnode.modules.goal_rooms import shop as goal_rooms
-from coopnode.modules.guides import shop as guide_pages
-from coopnode.modules.shopping.service import ShoppingService
-from coopnode.modules.shopping.shop import lists as shopping_pages
-from coopnode.modules.shopping.shop import trips
-from coopnode.modules.storefronts import shop as storefronts
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering import colors
 from coopnode.web.rendering.headers import LANGUAGE_COOKIE
 from coopnode.web.rendering.templates import read_static_file
 from coopnode.web.services.checkout import CheckoutService
@@ -49,30 +45,23 @@ STATIC_FILES = {
     "list.js": "text/javascript",
     "passkeys.js": "text/javascript",
 }
+_THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")
 YEAR_S = 365 * 86_400
 
 
-def create_routes(
-    node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService, checkout: CheckoutService
-) -> Iterator[web.RouteDef]:
+def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
     """Return the routes of all web pages."""
-    catalog_routes = {route.path: route for route in catalog.create_routes(node, cache)}
-    yield from storefronts.create_routes(node, cache, catalog_routes.pop("/").handler)
-    yield from catalog_routes.values()
-    yield from shopping_pages.create_routes(node, cache, shopping)
+    yield from catalog.create_routes(node, cache)
     yield from quick_order.create_routes(node, cache)
-    yield from trips.create_routes(node, cache, shopping)
     yield from cart.create_routes(node, cache, checkout)
     yield from checkout_page.create_routes(node, cache, checkout)
     yield from orders.create_routes(node, cache)
     yield from withdrawals.create_routes(node, cache)
     yield from account_routes.create_routes(node, cache)
-    yield from goal_rooms.create_routes(node, cache, checkout)
     yield from email_links.create_routes(node, cache)
     yield from reports.create_routes(node, cache)
     yield from members.create_routes(node, cache)
     yield from governance.create_routes(node, cache)
-    yield from guide_pages.create_routes(node, cache)
     yield from legal_pages.create_routes(node, cache)
     yield from create_static_routes()
 
@@ -80,6 +69,7 @@ def create_routes(
 def create_static_routes() -> Iterator[web.RouteDef]:
     """Return the routes that every page needs and that need no node."""
     yield web.get("/language/{language}", set_language)
+    yield web.get("/theme/{color}.css", _serve_theme_css)
     for name in STATIC_FILES:
         yield web.get(f"/static/{name}", _serve_static_file)
 
@@ -100,3 +90,13 @@ async def _serve_static_file(request: web.Request) -> web.Response:
     cache_control = f"max-age={YEAR_S}, immutable" if "v" in request.query else "max-age=3600"
     headers = {"Content-Type": f"{STATIC_FILES[name]}; charset=utf-8", "Cache-Control": cache_control}
     return web.Response(body=read_static_file(name), headers=headers)
+
+
+async def _serve_theme_css(request: web.Request) -> web.Response:
+    """Return the stylesheet for an accent color and an optional banner color."""
+    text = request.match_info["color"]
+    if _THEME_COLORS.fullmatch(text) is None:
+        raise NotFoundError("Invalid color.")
+    headers = {"Cache-Control": "public, max-age=86400"}
+    css = colors.build_theme_css(*(int(color, 16) for color in text.split("-")))
+    return web.Response(text=css, content_type="text/css", headers=headers)

@@ -15,10 +15,10 @@ from coopnode.inventory.rpc_schemas import (
     GetInventoryItem,
     ListInventory,
     SaveProduct,
-    SetReorderRule,
     SetStock,
     UpdateProducts,
 )
+from coopnode.modules.shopping.reorder.rpc_schemas import SetReorderRule
 from coopnode.protocol.catalog.head import StreamId
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc

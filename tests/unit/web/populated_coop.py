@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.catalog import testimonials
 from coopnode.governance.rpc_schemas import CommentOnProposal
-from coopnode.modules.goal_rooms import testimonials
 from coopnode.modules.goal_rooms.rpc_schemas import PerformRoomAction
 from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, SetSection, SetStorefront
 from coopnode.node.rpc_schemas import SetProfile

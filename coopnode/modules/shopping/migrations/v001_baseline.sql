@@ -10,10 +10,3 @@ CREATE TABLE shopping_preferences (
     line_key TEXT PRIMARY KEY,
     preference TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
-
--- Reorder points per SKU.
-CREATE TABLE reorder_rules (
-    sku TEXT PRIMARY KEY,
-    reorder_point_milli INTEGER NOT NULL,
-    line TEXT NOT NULL
-) STRICT;

@@ -9,8 +9,8 @@ from aiohttp import web
 from coopnode.catalog.models import SearchQuery
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
-from coopnode.inventory.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 from coopnode.modules.shopping.models import ShoppingList
+from coopnode.modules.shopping.reorder.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.inventory import parse_stock_quantity
@@ -20,7 +20,7 @@ PATH = "/admin/reorder"
 _FIELDS = ("sku", "reorder_point", "quantity", "line")
 
 
-def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.RouteDef]:
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the reorder routes."""
 
     async def render(
@@ -28,7 +28,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
     ) -> web.StreamResponse:
         result = await admin.execute(request, ListReorderRules())
         shopping_list = ShoppingList(result.shopping_list)
-        matches = await shopping.match_list(
+        matches = await admin.node.services.get(ShoppingService).match_list(
             shopping_list,
             SearchQuery(excluded_seller=admin.node.context.member_id),
             customer_id=admin.node.context.member_id,

@@ -7,7 +7,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.inventory.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
+from coopnode.modules.shopping.reorder.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 
 
 @click.group()

@@ -10,7 +10,8 @@ from coopnode.common.money import format_milli
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.inventory.rpc_schemas import (
+from coopnode.modules.shopping.parser import parse
+from coopnode.modules.shopping.reorder.rpc_schemas import (
     ListReorderRules,
     RemoveReorderRule,
     ReorderRuleList,
@@ -18,7 +19,6 @@ from coopnode.inventory.rpc_schemas import (
     ReorderRuleView,
     SetReorderRule,
 )
-from coopnode.modules.shopping.parser import parse
 from coopnode.modules.shopping.reorder.tables import ReorderRuleRow, ReorderRuleTable
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord

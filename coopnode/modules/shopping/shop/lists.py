@@ -14,7 +14,7 @@ from aiohttp import web
 
 from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.models import SearchQuery
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
@@ -24,7 +24,6 @@ from coopnode.modules.shopping import operations as shopping_operations
 from coopnode.modules.shopping.match_models import LineMatch, LinePreference
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, get_flash_message
 from coopnode.web.api import catalog as catalog_api
@@ -34,6 +33,7 @@ from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 
 PATH = "/list"
@@ -42,8 +42,9 @@ MultiForm = Mapping[str, Sequence[str]]
 """Form values by field name. An uploaded file is represented by its text."""
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the shopping list page routes."""
+    node, cache = services.node, services.cache
     auth = AdminAuth(node, cache)
 
     async def show_list_form(request: web.Request) -> web.Response:
@@ -67,7 +68,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             form = await read_multi_form(request)
             shopping_list = await apply_saved_preferences(request, form, await asyncio.to_thread(parse_list_form, form))
             buyer_id = await auth.get_buyer_id(request)
-            matches = await shopping.match_list(
+            matches = await node.services.get(ShoppingService).match_list(
                 shopping_list, SearchQuery(excluded_seller=buyer_id), customer_id=await find_customer_id(node, request)
             )
         except NodeError as error:

@@ -15,7 +15,7 @@ from aiohttp import web
 
 from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
 from coopnode.common.money import currency_exponent
@@ -28,7 +28,6 @@ from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.modules.shopping.shop.lists import MultiForm, parse_list_form, read_multi_form
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
-from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
@@ -38,6 +37,7 @@ from coopnode.web.rendering import maps
 from coopnode.web.rendering.maps import MapMarker
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.locations import LocationLookup, look_up_location
 
@@ -110,8 +110,9 @@ class _PlannedTrips:
     plans: Mapping[PlanningMode, ShoppingTrip]
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the trip planning routes."""
+    node, cache = services.node, services.cache
     auth = AdminAuth(node, cache)
 
     async def show_list_form(request: web.Request) -> web.Response:
@@ -196,12 +197,16 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         query = SearchQuery(
             near=trip.start, criteria=trip_form.criteria, excluded_seller=await auth.get_buyer_id(request)
         )
-        matches = await shopping.match_list(shopping_list, query, customer_id=await find_customer_id(node, request))
+        matches = await node.services.get(ShoppingService).match_list(
+            shopping_list, query, customer_id=await find_customer_id(node, request)
+        )
         return _PlannedTrips(
             shopping_list,
             start,
             trip,
-            await shopping.plan_trip(matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["optimize"] else 0),
+            await node.services.get(ShoppingService).plan_trip(
+                matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["optimize"] else 0
+            ),
         )
 
     return [

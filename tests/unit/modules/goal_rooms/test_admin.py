@@ -13,6 +13,7 @@ import aiohttp
 import pytest
 
 from coopnode.modules.goal_rooms import forms as goal_room_forms
+from coopnode.modules.goal_rooms.guest_limits import MAX_ROOM_ACTIONS_PER_MINUTE
 from coopnode.modules.goal_rooms.rpc_schemas import (
     GetRoom,
     ListRoomGuests,
@@ -20,7 +21,6 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     PerformRoomAction,
     WriteTestimonial,
 )
-from coopnode.web.services import checkout
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -328,10 +328,10 @@ async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: py
     fields = {"action": "comment", "text": "Again!"}
     frozen_env = replace(node.node.context.env, monotonic_ms=lambda: 0)
     monkeypatch.setattr(node.node.context, "env", frozen_env)
-    assert {(await guest.post(room_path, fields)).status for _ in range(checkout.MAX_ROOM_ACTIONS_PER_MINUTE)} == {303}
+    assert {(await guest.post(room_path, fields)).status for _ in range(MAX_ROOM_ACTIONS_PER_MINUTE)} == {303}
     page = await guest.post(f"{room_path}?tab=messages", fields)
     assert "Wait a minute" in parse_page(page, 429).text
-    assert page.text.count("Again!") > checkout.MAX_ROOM_ACTIONS_PER_MINUTE, "the input is preserved"
+    assert page.text.count("Again!") > MAX_ROOM_ACTIONS_PER_MINUTE, "the input is preserved"
 
 
 async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None:

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from coopnode.catalog import testimonials
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
 from coopnode.modules.goal_rooms import service as room_service
-from coopnode.modules.goal_rooms import testimonials
 from coopnode.modules.goal_rooms.rpc_schemas import (
     HideTestimonial,
     InviteToRoom,

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from coopnode.catalog.models import SearchQuery
-from coopnode.catalog.queries import CatalogCache
 from coopnode.client import ApiClient, ListMatchRequest, TripPlanRequest
 from coopnode.common.errors import NodeError
 from coopnode.modules.shopping import service as shopping
@@ -102,7 +101,7 @@ async def test_full_matching_queue_returns_503(
 ) -> None:
     """With a longer queue the fourth request also waits, so the limit is what rejects it."""
     monkeypatch.setattr(shopping, "MAX_QUEUED_LISTS", max_waiting)
-    service = ShoppingService(shop.node, CatalogCache())
+    service = ShoppingService(shop.node)
     async with service._reader_slot:  # blocks all requests
         waiting = [asyncio.create_task(service.match_list(ShoppingList("flour"), SearchQuery())) for _ in range(3)]
         await wait_until(lambda: service._queued == 3)
@@ -110,7 +109,7 @@ async def test_full_matching_queue_returns_503(
         await wait_until(lambda: last.done() or service._queued == 4)
     done = await asyncio.gather(*waiting, last, return_exceptions=True)
     assert [getattr(result, "status", 200) for result in done] == [200, 200, 200, status]
-    await service.close()
+    await service.stop()
 
 
 async def test_invalid_coordinates_are_rejected(shop: RunningNode) -> None:

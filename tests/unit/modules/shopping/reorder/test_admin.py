@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem, SetReorderRule, SetStock
+from coopnode.inventory.rpc_schemas import AddListing, GetInventoryItem, SetStock
+from coopnode.modules.shopping.reorder.rpc_schemas import SetReorderRule
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record, wait_until

@@ -1,0 +1,25 @@
+"""How `coopnode doctor` checks and repairs goal rooms."""
+
+from __future__ import annotations
+
+import hashlib
+
+from coopnode.modules.goal_rooms import MODULE
+from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.protocol.goal_rooms import entry
+from coopnode.storage import Transaction
+from coopnode.storage.integrity import ModuleSignedTable, SignedRow
+
+
+def _is_intact(row: SignedRow) -> bool:
+    return row.private is None or hashlib.sha256(row.private).digest() == entry.decode_entry(row.data).payload_hash
+
+
+def _reprocess(tx: Transaction, now_ms: int) -> None:
+    for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entries").fetchall():
+        tx.table(GoalRoomTable).add_room(room_id, now_ms)
+        tx.table(GoalRoomTable).set_delivery_pending(room_id)
+        tx.modules.enable(MODULE)  # that may have been lost too
+
+
+ENTRIES = ModuleSignedTable("entry_id", "payload", _is_intact, _reprocess)

@@ -1,0 +1,43 @@
+"""How storefronts take part in orders."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.modules.storefronts import commissions
+from coopnode.modules.storefronts.tables import StorefrontTable
+from coopnode.protocol.catalog.records import STOREFRONT
+from coopnode.protocol.orders.commissions import LICENSE
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales import hooks as sales_hooks
+from coopnode.sales.hooks import LocalOrder
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
+
+
+@sales_hooks.order_changed.implement
+def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
+    """Record the order's commission."""
+    commissions.record_commission(local.mailbox, local.thread_id, local.order)
+
+
+@sales_hooks.advance_order.implement
+def advance_order(tx: Transaction, local: LocalOrder) -> bool:
+    """Report a sale's commission. The report has its own thread, so the order stays as it is."""
+    if local.side is OrderSide.SELLER:
+        commissions.report_commission(local.mailbox, local.thread_id, local.order)
+    return False
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Name the storefronts and licenses through which commissions can arise, and the unsettled commissions."""
+    obligations = []
+    if count := sum(len(own_records.get_own_records(tx, context, name)) for name in (STOREFRONT, LICENSE)):
+        obligations.append(Message("Published storefronts and licenses: {count}", count=count))
+    rows = tx.table(StorefrontTable).list_commissions()
+    if count := sum(row.paid_minor != row.amount_minor and not (row.is_due and row.on_statement) for row in rows):
+        obligations.append(Message("Unsettled commissions: {count}", count=count))
+    return obligations
