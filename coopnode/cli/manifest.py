@@ -15,7 +15,6 @@ MANIFEST = Manifest(
         "login": Command("commands.login:login", "Getting started", "Print a one-time login link for your dashboard."),
         "status": Command("commands.status:status", "Getting started", "Show the status of this node."),
         "profile": Command("commands.init:profile", "Getting started", "Manage your public profile."),
-        "demo": Command("commands.demo:demo", "Getting started", "Run a demo co-op of five shops on this machine."),
         "help": Command("commands.help:show_help", "Getting started", "List commands, or show the help for COMMAND."),
         "stock": Command("commands.inventory:inventory", "Selling", "Manage your products and stock levels."),
         "category": Command(

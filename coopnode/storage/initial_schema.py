@@ -281,15 +281,6 @@ CREATE TABLE buyer_checkouts (
 ) STRICT;
 CREATE INDEX buyer_checkouts_by_cart ON buyer_checkouts (cart_id);
 
--- Saved shopping lists, encoded as in their links.
-CREATE TABLE buyer_lists (
-    account_id INTEGER NOT NULL,
-    name TEXT NOT NULL,
-    encoded TEXT NOT NULL,
-    updated_at_ms INTEGER NOT NULL,
-    PRIMARY KEY (account_id, name)
-) STRICT;
-
 -- Reorder points per SKU, which decide what the inventory counts as low stock.
 CREATE TABLE reorder_rules (
     sku TEXT PRIMARY KEY,

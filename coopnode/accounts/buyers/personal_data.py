@@ -15,7 +15,6 @@ from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation
 from coopnode.moderation import reports
-from coopnode.modules.shopping import models as shopping_models
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout, guest_retention
@@ -43,8 +42,6 @@ class AccountExport(Struct):
     last_sign_in_ms: int
     passkey_labels: list[str]
     addresses: list[PostalAddress]
-    shopping_lists: dict[str, str]
-    """The text of each list, by name."""
     orders: list[CheckoutOrderView]
 
 
@@ -54,7 +51,6 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
     for token in order_history.list_access_tokens(tx, context, user.account_id):
         with suppress(NotFoundError):
             orders += checkout.build_checkout_views(tx, context, catalog, token, guests_only=True)
-    lists = tx.buyer_accounts.list_lists(user.account_id)
     export = AccountExport(
         user.email,
         user.name,
@@ -63,7 +59,6 @@ def export_account(tx: Transaction, context: NodeContext, user: BuyerUserRow) ->
         user.last_sign_in_ms,
         [passkey.label for passkey in tx.buyer_users.list_passkeys(user.user_id)],
         list(saved_details.list_addresses(tx, user.account_id).values()),
-        {row.name: shopping_models.decode_list_link(row.encoded).text for row in lists},
         orders,
     )
     parts = msgspec.structs.asdict(export), *hooks.export_personal_data.run_with_disabled(tx, context, user)

@@ -2,18 +2,31 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import NamedTuple
+
 import msgspec
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.shopping import models as shopping_models
-from coopnode.modules.shopping.tables import ShoppingListRow
+from coopnode.common.features import Providers
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 
-MAX_ADDRESSES, MAX_SHARED_ADDRESSES, MAX_LISTS = 10, 200, 30
-MAX_SHARED_LISTS = 200
-MAX_LIST_NAME_CHARS, MAX_LIST_CHARS = 100, 20_000
+MAX_ADDRESSES, MAX_SHARED_ADDRESSES = 10, 200
+MAX_SHARED_LISTS, MAX_LIST_CHARS = 200, 20_000
+
+
+class AccountLists(NamedTuple):
+    """Access to an account's shopping lists, each encoded as in its link, for moving the account to another site."""
+
+    load: Callable[[Transaction, int], dict[str, str]]
+    """Returns them by name, given the account ID."""
+    save: Callable[[Transaction, int, str, str, int], None]
+    """Takes the account ID, name, list and time in milliseconds. Raises InvalidInputError."""
+
+
+ACCOUNT_LISTS = Providers[AccountLists]("account_lists")
 
 
 def list_addresses(tx: Transaction, account_id: int) -> dict[int, PostalAddress]:
@@ -44,18 +57,3 @@ def save_address(
         address_id = max(saved, default=0) + 1
     is_default = is_default or address_id == next(iter(saved), address_id)
     tx.buyer_accounts.save_address(account_id, address_id, msgspec.json.encode(address), is_default=is_default)
-
-
-def save_list(tx: Transaction, account_id: int, name: str, encoded: str, now_ms: int) -> None:
-    """Save a shopping list, encoded as in its link. It replaces one with the same name. Raises InvalidInputError."""
-    name = " ".join(name.split())[:MAX_LIST_NAME_CHARS]
-    if not name or not name.isprintable():
-        raise InvalidInputError("Enter a name for the list.")
-    shopping_list = shopping_models.decode_list_link(encoded)
-    encoded = shopping_models.encode_list_link(shopping_list)
-    if max(len(encoded), len(shopping_list.text)) > MAX_LIST_CHARS:
-        raise InvalidInputError("This list is too long to save. Shorten it first.")
-    limit = MAX_LISTS if tx.buyer_users.is_personal(account_id) else MAX_SHARED_LISTS
-    if len({name, *(row.name for row in tx.buyer_accounts.list_lists(account_id))}) > limit:
-        raise InvalidInputError("You can save up to {limit} lists. Delete one first.", limit=limit)
-    tx.buyer_accounts.save_list(account_id, ShoppingListRow(name, encoded, now_ms))

@@ -20,6 +20,7 @@ from msgspec import Meta, Raw, Struct
 
 from coopnode.accounts import passwords
 from coopnode.accounts.buyers import saved_details
+from coopnode.accounts.buyers.saved_details import ACCOUNT_LISTS
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -155,7 +156,7 @@ def export_company(
             ArchivedUser(user.email, int(user.roles), user.order_limit_minor, user.monthly_limit_minor)
             for user in tx.table(CompanyTable).list_users(account_id)
         ],
-        lists={row.name: row.encoded for row in tx.buyer_accounts.list_lists(account_id)},
+        lists={name: text for lists in ACCOUNT_LISTS.load_all() for name, text in lists.load(tx, account_id).items()},
         suppliers=suppliers.list_supplier_ids(tx, company),
         purchases=msgspec.convert(rows, list[ArchivedPurchase], from_attributes=True),
         standing_orders=[entry for section in _STANDING_ORDERS.load_all() for entry in section.export(tx, account_id)],
@@ -389,8 +390,9 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
         saved_details.save_address(tx, account_id, site)
     for name, budget_minor in archive.cost_centers.items():
         registration.save_cost_center(tx, account_id, name, budget_minor)
-    for name, encoded in archive.lists.items():
-        saved_details.save_list(tx, account_id, name, encoded, context.env.now_ms())
+    for lists in ACCOUNT_LISTS.load_all():
+        for name, encoded in archive.lists.items():
+            lists.save(tx, account_id, name, encoded, context.env.now_ms())
     for user in archive.users:
         roles = CompanyRole(user.roles)
         if user.email.strip().lower() == access.user.email:

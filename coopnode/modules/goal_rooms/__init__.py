@@ -37,7 +37,7 @@ MODULE = Module(
         "api_endpoints": {"goal_rooms": "endpoints:ENDPOINTS"},
         "notification": {"room": "emails:build_notification"},
     },
-    hooks={"shop": ["find_subscription_page"], "hooks": ["erase_personal_data"]},
+    hooks={"shop": ["find_subscription_page"], "hooks": ["erase_personal_data", "list_obligations"]},
     routes={"shop": ["/goal", "/room/"], "api": ["/api/v1/rooms", "/room/*/plan.ics", "/calendar/"]},
     collections=["testimonial"],
     panels=["dashboard_cards", "profile"],

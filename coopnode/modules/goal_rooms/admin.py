@@ -14,10 +14,8 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import calendar, guest_links
-from coopnode.modules.goal_rooms import forms as goal_room_forms
+from coopnode.modules.goal_rooms import calendar, forms, guest_links, operations
 from coopnode.modules.goal_rooms import guests as room_guests
-from coopnode.modules.goal_rooms import operations as room_operations
 from coopnode.modules.goal_rooms.room_templates import TEMPLATES
 from coopnode.modules.goal_rooms.rpc_schemas import (
     AttachRoomFile,
@@ -60,10 +58,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             guests = room_guests.list_guests(tx, node.context, ListRoomGuests()).guests
             return {
-                "rooms": room_operations.list_rooms(tx, node.context, ListRooms()).rooms,
+                "rooms": operations.list_rooms(tx, node.context, ListRooms()).rooms,
                 "submitted": form,
-                "selected_ids": goal_room_forms.parse_invitees(form),
-                "member_choices": goal_room_forms.list_member_choices(catalog, node.context.member_id.hex()),
+                "selected_ids": forms.parse_invitees(form),
+                "member_choices": forms.list_member_choices(catalog, node.context.member_id.hex()),
                 "error_message": error_message,
                 "templates": [(name, translate_message(template.label)) for name, template in TEMPLATES.items()],
                 "calendar_path": calendar.get_calendar_path(tx, node.context),
@@ -86,7 +84,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
-        title, goal = goal_room_forms.parse_new_room(form)
+        title, goal = forms.parse_new_room(form)
         fields = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
         try:
             if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
@@ -95,7 +93,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 request,
                 CreateRoom(
                     title,
-                    goal_room_forms.parse_invitees(form),
+                    forms.parse_invitees(form),
                     goal,
                     template=fields["template"],
                     buyer=fields["buyer"],
@@ -105,7 +103,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
         except NodeError as error:
             return await render_list(request, form, translate_message(error), 400)
-        return goal_room_forms.redirect_to_result(f"{PATH}/{result.room}", "overview", result)
+        return forms.redirect_to_result(f"{PATH}/{result.room}", "overview", result)
 
     async def show_room(request: web.Request) -> web.StreamResponse:
         """Show a goal room and mark it as read."""
@@ -120,9 +118,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            values = goal_room_forms.build_room_context(
-                tx, node.context, catalog, request, room, f"{PATH}/{room}", form
-            )
+            values = forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form)
             return {**values, "error_message": error_message}
 
         return await admin.render_page(request, "goal_room/layout.html", build, status=status)
@@ -131,25 +127,25 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Perform the goal room action named by the form field `action`."""
         room = request.match_info["room"]
         try:
-            result = await node.run_action(lambda tx: goal_room_forms.perform_form_action(tx, node.context, room, form))
+            result = await node.run_action(lambda tx: forms.perform_form_action(tx, node.context, room, form))
         except NodeError as error:
             return await render_room(request, form, translate_message(error), 400)
-        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", goal_room_forms.get_tab(request), result)
+        return forms.redirect_to_result(f"{PATH}/{room}", forms.get_tab(request), result)
 
     async def attach_file(request: web.Request) -> web.StreamResponse:
         """Attach the uploaded file to a goal room."""
         room = request.match_info["room"]
         try:
-            name, content = await goal_room_forms.read_upload(request, admin.get_session_token(request))
+            name, content = await forms.read_upload(request, admin.get_session_token(request))
             await admin.execute(request, AttachRoomFile(room, name, content))
         except InvalidInputError as error:
             return await render_room(request, {}, translate_message(error), 400)
-        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", "messages")
+        return forms.redirect_to_result(f"{PATH}/{room}", "messages")
 
     async def download_file(request: web.Request) -> web.StreamResponse:
         """Download a file that is attached to a goal room."""
         file = GetRoomFile(request.match_info["room"], request.match_info["file"])
-        return await node.read(goal_room_forms.file_response, node.context, file)
+        return await node.read(forms.file_response, node.context, file)
 
     async def reset_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
         """Replace the private link of the goal room guest named in `guest`, and show the new one."""
@@ -169,7 +165,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def export_room(request: web.Request) -> web.StreamResponse:
         """Download a goal room's contents as JSON."""
-        return await node.read(goal_room_forms.export_response, node.context, request.match_info["room"])
+        return await node.read(forms.export_response, node.context, request.match_info["room"])
 
     async def download_calendar(request: web.Request) -> web.StreamResponse:
         """Download a goal room's due dates as iCalendar."""

@@ -11,9 +11,7 @@ from collections.abc import Iterator
 import msgspec
 from aiohttp import web
 
-from coopnode.modules.goal_rooms import calendar as room_calendar
-from coopnode.modules.goal_rooms import guest_links
-from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms import calendar, guest_links, operations
 from coopnode.modules.goal_rooms.endpoints import ROOM, ROOM_ACTION, ROOM_OPEN
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import GetRoom, PerformRoomAction
@@ -34,7 +32,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         catalog.require_coop(node)
         await limits.check_room_limit(request)
         site_url = catalog.get_site_url(node)
-        room = await node.run_action(lambda tx: room_operations.create_guest_room(tx, node.context, body, site_url))
+        room = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, body, site_url))
         return no_store_json_response(msgspec.to_builtins(room))
 
     async def require_guest(request: web.Request) -> RoomGuestRow:
@@ -59,14 +57,14 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return the due dates of a guest's goal room as iCalendar."""
         guest = await require_guest(request)
         return _calendar_response(
-            await node.read(room_calendar.render_room_calendar, node.context, guest.room_id.hex(), guest.seat)
+            await node.read(calendar.render_room_calendar, node.context, guest.room_id.hex(), guest.seat)
         )
 
     async def get_member_calendar(request: web.Request) -> web.Response:
         """Return the dates of the member's polls and goal room deadlines as iCalendar."""
         access_token = request.match_info["access_token"]
         catalog.require_coop(node)
-        return _calendar_response(await node.read(room_calendar.render_member_calendar, node.context, access_token))
+        return _calendar_response(await node.read(calendar.render_member_calendar, node.context, access_token))
 
     yield from bind_operation(ROOM_OPEN, create_room)
     yield from bind_operation(ROOM, get_room)
@@ -76,5 +74,5 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 
 def _calendar_response(text: str) -> web.Response:
-    headers = {"Content-Type": room_calendar.MEDIA_TYPE, "Cache-Control": "no-store"}
+    headers = {"Content-Type": calendar.MEDIA_TYPE, "Cache-Control": "no-store"}
     return web.Response(body=text.encode(), headers=headers)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.erasure import erase_guest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -18,3 +21,13 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
     for guest in guests:
         erase_guest(mailbox, guest.room_id, guest.seat)
     return {"rooms": len(guests)}
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Count the open rooms in which this member or one of its guests takes part."""
+    rooms = tx.table(GoalRoomTable)
+    count = len(
+        {row.room_id for row in (*rooms.list_summaries(), *rooms.list_guest_summaries()) if row.status == "open"}
+    )
+    return [Message("Open goal rooms: {count}", count=count)] if count else []

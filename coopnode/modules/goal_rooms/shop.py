@@ -18,9 +18,7 @@ from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import forms as goal_room_forms
-from coopnode.modules.goal_rooms import guest_links, guests, service
-from coopnode.modules.goal_rooms import operations as room_operations
+from coopnode.modules.goal_rooms import forms, guest_links, guests, operations, service
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
@@ -63,8 +61,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "submitted": form,
-                "selected_ids": goal_room_forms.parse_invitees(form),
-                "member_choices": goal_room_forms.list_member_choices(catalog),
+                "selected_ids": forms.parse_invitees(form),
+                "member_choices": forms.list_member_choices(catalog),
                 "is_open": node.context.config.guest_checkouts_per_hour > 0,
                 "can_send_email": can_send_email(node),
                 "error_message": error_message,
@@ -77,9 +75,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         csrf.check_origin(request, node.context.config.public_url)
         form = await read_form(request)
         try:
-            title, goal = goal_room_forms.parse_new_room(form)
-            invitees = goal_room_forms.parse_invitees(form)
-            if not 0 < len(invitees) <= goal_room_forms.MAX_INITIAL_INVITEES:
+            title, goal = forms.parse_new_room(form)
+            invitees = forms.parse_invitees(form)
+            if not 0 < len(invitees) <= forms.MAX_INITIAL_INVITEES:
                 raise InvalidInputError("Select between 1 and 8 members.")
             await limits.check_room_limit(request)
 
@@ -92,7 +90,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 email=email,
                 template=form.get("template", ""),
             )
-            result = await node.run_action(lambda tx: room_operations.create_guest_room(tx, node.context, new_room))
+            result = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, new_room))
         except NodeError as error:
             return await render_goal_form(request, form, translate_message(error), error.status)
         return mark_no_store(see_other(f"{PATH}/{result.access_token}"))
@@ -113,9 +111,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         subscription_id = guest_links.get_subscription_id(guest.room_id, guest.seat)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            values = goal_room_forms.build_room_context(
-                tx, node.context, catalog, request, room, room_path, form, guest.seat
-            )
+            values = forms.build_room_context(tx, node.context, catalog, request, room, room_path, form, guest.seat)
             qr_code = Markup(qr.render_qr_svg(f"{get_site_url(node)}{room_path}"))  # noqa: S704 - (a QR code that we generate ourselves)
             return {
                 **values,
@@ -139,7 +135,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         guest, form = await require_guest(request), await read_form(request)
 
         def perform(tx: Transaction) -> object:
-            return goal_room_forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
+            return forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
 
         try:
             limits.check_action_limit(guest)
@@ -148,8 +144,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             result = await node.run_action(perform)
         except NodeError as error:
             return await render_room(request, guest, form, translate_message(error), error.status)
-        tab = goal_room_forms.get_tab(request)
-        return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), tab, result))
+        tab = forms.get_tab(request)
+        return mark_no_store(forms.redirect_to_result(_get_room_path(request), tab, result))
 
     async def attach_file(request: web.Request) -> web.Response:
         """Attach the uploaded file to a goal room."""
@@ -157,25 +153,25 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         guest = await require_guest(request)
         try:
             limits.check_action_limit(guest)
-            name, content = await goal_room_forms.read_upload(request)
+            name, content = await forms.read_upload(request)
             loaded = await node.read(service.require_room, node.context, guest.room_id, guest.seat)
             if loaded.causal_order.order[0].author[-1]:  # Anyone can open a room as a guest, and files take disk space.
                 await limits.check_room_limit(request)
             await node.execute(AttachRoomFile(guest.room_id.hex(), name, content, guest.seat))
         except NodeError as error:
             return await render_room(request, guest, {}, translate_message(error), error.status)
-        return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), "messages"))
+        return mark_no_store(forms.redirect_to_result(_get_room_path(request), "messages"))
 
     async def download_file(request: web.Request) -> web.Response:
         """Download a file that is attached to a goal room."""
         guest = await require_guest(request)
         file = GetRoomFile(guest.room_id.hex(), request.match_info["file"], guest.seat)
-        return await node.read(goal_room_forms.file_response, node.context, file)
+        return await node.read(forms.file_response, node.context, file)
 
     async def export_room(request: web.Request) -> web.Response:
         """Download a goal room's contents as JSON."""
         guest = await require_guest(request)
-        return await node.read(goal_room_forms.export_response, node.context, guest.room_id.hex(), guest.seat)
+        return await node.read(forms.export_response, node.context, guest.room_id.hex(), guest.seat)
 
     async def erase_guest(request: web.Request) -> web.Response:
         """Erase the guest's data."""

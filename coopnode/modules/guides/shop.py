@@ -14,7 +14,7 @@ from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance import guide_markup
-from coopnode.modules.guides import operations as guide_pages
+from coopnode.modules.guides import operations
 from coopnode.modules.guides.brands import operations as brands
 from coopnode.protocol.durations import HOUR_S
 from coopnode.storage import Transaction
@@ -39,11 +39,11 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             return {
-                "guides": guide_pages.list_guide_summaries(
+                "guides": operations.list_guide_summaries(
                     tx, node.context, catalog, i18n.get_locale(), include_private=is_member
                 ),
                 "brands": brands.build_brand_views(tx, node.context, catalog),
-                "is_editor": is_member and guide_pages.is_editor(tx, node.context),
+                "is_editor": is_member and operations.is_editor(tx, node.context),
             }
 
         return await render_page(node, cache, request, "shop/guides.html", build, cacheable=not is_member)
@@ -55,13 +55,11 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         version = catalog.parse_int_param(request, "version", 0, 0, MAX_VERSION)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            guide = guide_pages.load_guide(
-                tx, node.context, catalog, name, language, version, include_private=is_member
-            )
+            guide = operations.load_guide(tx, node.context, catalog, name, language, version, include_private=is_member)
             return {
                 "guide": guide,
                 "blocks": guide_markup.parse_markup(guide.text),
-                "is_editor": is_member and guide_pages.is_editor(tx, node.context),
+                "is_editor": is_member and operations.is_editor(tx, node.context),
             }
 
         return await render_page(node, cache, request, "shop/guide.html", build, cacheable=not is_member)
@@ -70,7 +68,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         """Return an image in a guide, by the name the guide uses for it."""
         image_name, images_enabled = request.match_info["image"], node.context.config.images
         source = (
-            await node.read(guide_pages.find_guide_image_url, node.context, request.match_info["name"], image_name)
+            await node.read(operations.find_guide_image_url, node.context, request.match_info["name"], image_name)
             if images_enabled
             else None
         )

@@ -17,7 +17,16 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Saved lists"), "/admin/shopping-lists", "purchasing:read"),
         MenuEntry("purchasing", Message("Restock"), "/admin/reorder", "purchasing:read"),
     ],
-    providers={"api_endpoints": {"shopping": "endpoints:ENDPOINTS"}},
-    routes={"shop.lists": ["/list$", "/rfqs"], "shop.trips": ["/list/"], "api": ["/api/v1/shopping-lists/"]},
-    entry_panels=["site_menu", "shopping_actions", "product_form_links"],
+    providers={
+        "account_lists": {"shopping": "account_lists:LISTS"},
+        "api_endpoints": {"shopping": "endpoints:ENDPOINTS"},
+    },
+    routes={
+        "account_pages": ["/account/lists"],
+        "shop.lists": ["/list$", "/rfqs"],
+        "shop.trips": ["/list/"],
+        "api": ["/api/v1/shopping-lists/"],
+    },
+    entry_panels=["account_tabs", "site_menu", "shopping_actions", "product_form_links"],
+    hooks={"hooks": ["export_personal_data", "erase_personal_data"]},
 )

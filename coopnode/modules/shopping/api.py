@@ -19,8 +19,7 @@ from coopnode.catalog.schemas import CoverageSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.core.rpc import node_operation
-from coopnode.modules.shopping import operations as shopping_operations
-from coopnode.modules.shopping import views as shopping_views
+from coopnode.modules.shopping import operations, views
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.match_models import LinePreference
 from coopnode.modules.shopping.models import ShoppingList
@@ -105,7 +104,7 @@ class ShoppingApi:
 
     async def _match(self, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
         matches = await self._shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
-        lines = tuple(map(shopping_views.serialize_line_match, matches))
+        lines = tuple(map(views.serialize_line_match, matches))
         return await self._read_catalog(
             lambda reader: ListMatchResponse(
                 lines=lines,
@@ -129,7 +128,7 @@ class ShoppingApi:
         plans = await self._shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s)
         modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
         return TripPlanResponse(
-            plans=tuple(shopping_views.serialize_trip(plans[mode]) for mode in modes),
+            plans=tuple(views.serialize_trip(plans[mode]) for mode in modes),
             note=listing_lookup.get_outage_note(self._node),
         )
 
@@ -137,7 +136,7 @@ class ShoppingApi:
         if not await asyncio.to_thread(ShoppingList(text).parse_lines):
             raise InvalidInputError("The shopping list is empty.")
         self._node.context.require_membership()
-        return ShoppingList(text, await self._node.read(shopping_operations.load_preferences))
+        return ShoppingList(text, await self._node.read(operations.load_preferences))
 
     async def _locate(self, text: str) -> SearchLocation | None:
         """Look up a location that the member entered. Returns None for "". Raises NodeError."""

@@ -7,8 +7,7 @@ from typing import Any
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.common.money import format_money
-from coopnode.modules.shopping import labels as shopping_labels
-from coopnode.modules.shopping import trip_export
+from coopnode.modules.shopping import labels, trip_export
 from coopnode.modules.shopping.match_models import LineMatch, SellerOffer
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
@@ -17,9 +16,7 @@ from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 def format_optimality_gap(trip: ShoppingTrip) -> str:
     """Describe how close a shopping trip plan is to optimal. The plan must come from the exact solver."""
     assert trip.optimality is not None
-    return shopping_labels.describe_optimality(
-        trip.optimality, format_money(trip.optimality.gap_minor or 0, trip.currency)
-    )
+    return labels.describe_optimality(trip.optimality, format_money(trip.optimality.gap_minor or 0, trip.currency))
 
 
 def get_geo_uri(place: SearchLocation) -> str:
@@ -56,13 +53,13 @@ def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
-    "drawbacks": shopping_labels.describe_drawbacks,
+    "drawbacks": labels.describe_drawbacks,
     "geo_uri": get_geo_uri,
-    "item_quantity": shopping_labels.format_item_quantity,
+    "item_quantity": labels.format_item_quantity,
     "list_cart_fields": get_list_cart_fields,
-    "offer_quantity": shopping_labels.format_offer_quantity,
+    "offer_quantity": labels.format_offer_quantity,
     "optimality_gap": format_optimality_gap,
     "plan_cart_fields": get_plan_cart_fields,
-    "travel_mode": shopping_labels.get_mode_label,
-    "unfulfilled_reason": shopping_labels.describe_unfulfilled,
+    "travel_mode": labels.get_mode_label,
+    "unfulfilled_reason": labels.describe_unfulfilled,
 }

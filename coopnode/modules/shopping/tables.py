@@ -1,4 +1,4 @@
-"""The local member's shopping lists and remembered product preferences. They are never shared with other nodes."""
+"""Saved shopping lists and remembered product preferences. They are never shared with other nodes."""
 
 from __future__ import annotations
 
@@ -50,3 +50,21 @@ class ShoppingTable(ModuleTable):
     def get_preferences(self) -> dict[str, str]:
         """Return the saved product preferences, keyed by the shopping list line that they apply to."""
         return dict(self._db.execute("SELECT line_key, preference FROM shopping_preferences"))
+
+
+class AccountListTable(ModuleTable):
+    """Access to the `buyer_lists` table."""
+
+    def save_list(self, account_id: int, shopping_list: ShoppingListRow) -> None:
+        """Insert or replace an account's shopping list by name."""
+        row = (account_id, shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
+        self._db.execute("INSERT OR REPLACE INTO buyer_lists VALUES (?, ?, ?, ?)", row)
+
+    def list_lists(self, account_id: int) -> list[ShoppingListRow]:
+        """Return an account's shopping lists, most recently changed first."""
+        sql = "SELECT name, encoded, updated_at_ms FROM buyer_lists WHERE account_id = ? ORDER BY updated_at_ms DESC"
+        return [ShoppingListRow(*row) for row in self._db.execute(sql, (account_id,))]
+
+    def delete_list(self, account_id: int, name: str) -> None:
+        """Delete one of an account's shopping lists."""
+        self._db.execute("DELETE FROM buyer_lists WHERE account_id = ? AND name = ?", (account_id, name))

@@ -13,7 +13,7 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
 from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontSectionView,
@@ -35,7 +35,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         member_id = parse_member_id(request.match_info["member"])
 
         def build(tx: Transaction, _: CatalogReader) -> Json:
-            return {"storefronts": storefront_views.list_storefronts(tx, node.context, member_id)}
+            return {"storefronts": views.list_storefronts(tx, node.context, member_id)}
 
         return await respond_from_snapshot(node, cache, request, build)
 
@@ -45,8 +45,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         member_id, key = parse_member_id(request.match_info["member"]), request.match_info["storefront"]
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            storefront = storefront_views.get_storefront(tx, node.context, member_id, key)
-            sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, dict)
+            storefront = views.get_storefront(tx, node.context, member_id, key)
+            sections = views.resolve_sections(tx, node.context, catalog, storefront, dict)
             return {**asdict(storefront), "sections": list(map(_format_section, sections))}
 
         return await respond_from_snapshot(node, cache, request, build)

@@ -23,8 +23,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import guides
-from coopnode.modules.storefronts import views as storefront_views
+from coopnode.modules.storefronts import guides, views
 from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontItemView,
     StorefrontSectionView,
@@ -79,9 +78,7 @@ async def show_embed(node: NodeRuntime, request: web.Request) -> web.Response:
     referral, site = _parse_storefront(node, request), addresses.get_origin(request.headers.get(hdrs.REFERER, ""))
     is_framed = request.headers.get("Sec-Fetch-Dest", "iframe") != "document"
     try:
-        storefront = await node.read(
-            storefront_views.get_storefront, node.context, referral.member_id, referral.storefront
-        )
+        storefront = await node.read(views.get_storefront, node.context, referral.member_id, referral.storefront)
     except NotFoundError as error:
         return await _render_refusal(node, request, error.message, 404)
     if is_framed and site and site not in storefront.embed_origins and site.partition("://")[2] != request.host:
@@ -128,8 +125,8 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
     search_service = SearchService(node.indexer, node.context)
 
     def build(tx: Transaction, catalog: CatalogReader) -> Json:
-        storefront = storefront_views.get_storefront(tx, node.context, member_id, name)
-        sections = storefront_views.resolve_sections(tx, node.context, catalog, storefront, lambda listing: listing)
+        storefront = views.get_storefront(tx, node.context, member_id, name)
+        sections = views.resolve_sections(tx, node.context, catalog, storefront, lambda listing: listing)
         query = SearchQuery(
             text,
             category=parse_category_id(category),

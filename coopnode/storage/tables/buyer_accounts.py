@@ -1,14 +1,12 @@
-"""What a buyer account owns: addresses, checkouts and shopping lists."""
+"""What a buyer account owns: addresses and checkouts."""
 
 from __future__ import annotations
 
 import sqlite3
 
-from coopnode.modules.shopping.tables import ShoppingListRow
-
 
 class BuyerAccountTable:
-    """Access to the `buyer_addresses`, `buyer_checkouts` and `buyer_lists` tables."""
+    """Access to the `buyer_addresses` and `buyer_checkouts` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -47,17 +45,3 @@ class BuyerAccountTable:
     def delete_checkout(self, checkout_id: bytes | None) -> None:
         """Remove a checkout from every history."""
         self._db.execute("DELETE FROM buyer_checkouts WHERE cart_id = ?", (checkout_id,))
-
-    def save_list(self, account_id: int, shopping_list: ShoppingListRow) -> None:
-        """Insert or replace an account's shopping list by name."""
-        row = (account_id, shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
-        self._db.execute("INSERT OR REPLACE INTO buyer_lists VALUES (?, ?, ?, ?)", row)
-
-    def list_lists(self, account_id: int) -> list[ShoppingListRow]:
-        """Return an account's shopping lists, most recently changed first."""
-        sql = "SELECT name, encoded, updated_at_ms FROM buyer_lists WHERE account_id = ? ORDER BY updated_at_ms DESC"
-        return [ShoppingListRow(*row) for row in self._db.execute(sql, (account_id,))]
-
-    def delete_list(self, account_id: int, name: str) -> None:
-        """Delete one of an account's shopping lists."""
-        self._db.execute("DELETE FROM buyer_lists WHERE account_id = ? AND name = ?", (account_id, name))

@@ -6,7 +6,7 @@ from dataclasses import astuple, dataclass
 
 from coopnode.storage.tables.users import PasskeyTable
 
-_ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts", "buyer_lists")
+_ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts")
 
 
 @dataclass(frozen=True, slots=True)

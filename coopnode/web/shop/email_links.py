@@ -72,7 +72,7 @@ def _get_private_path(tx: Transaction, context: NodeContext, subscription: Email
     if tx.email_subscriptions.get_consent(subscription_id) is not EmailConsent.NONE:
         if token := order_notifications.get_access_token(tx, context, subscription_id):
             return f"/order/{token}"
-        if path := find_subscription_page.run_until_result(tx, context, subscription_id):
+        if path := next(filter(None, find_subscription_page.run_with_disabled(tx, context, subscription_id)), None):
             return path
         if tx.listing_reports.get(subscription_id) is not None:
             return f"/report/{reports.make_token(context, subscription_id)}"

@@ -13,10 +13,10 @@ import pytest
 from click.testing import CliRunner
 
 from coopnode.cli import main
-from coopnode.cli.demo import data_dir
-from coopnode.cli.demo.shops import SHOPS, get_stock_files
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.errors import NodeError
+from coopnode.demo import data_dir
+from coopnode.demo.shops import SHOPS, get_stock_files
 from tests.unit.cli.runner import wait_for_exit, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]

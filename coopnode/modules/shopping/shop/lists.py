@@ -19,8 +19,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.shopping import models as shopping_models
-from coopnode.modules.shopping import operations as shopping_operations
+from coopnode.modules.shopping import models, operations
 from coopnode.modules.shopping.match_models import LineMatch, LinePreference
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.service import ShoppingService
@@ -85,7 +84,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             return {
                 "shopping_list": shopping_list,
-                "encoded_list": shopping_models.encode_list_link(shopping_list),
+                "encoded_list": models.encode_list_link(shopping_list),
                 "matches": matches,
                 "found": sum(bool(match.acceptable_products) for match in matches),
                 "totals": _sum_cheapest_offers(matches),
@@ -104,13 +103,11 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         """
         if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
             return shopping_list
-        keys = {shopping_models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)}
+        keys = {models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)}
         if any(name.startswith("shown") for name in form):
-            await node.write(shopping_operations.save_preferences, shopping_list, sorted(keys))
+            await node.write(operations.save_preferences, shopping_list, sorted(keys))
         saved = {
-            key: preference
-            for key, preference in (await node.read(shopping_operations.load_preferences)).items()
-            if key in keys
+            key: preference for key, preference in (await node.read(operations.load_preferences)).items() if key in keys
         }
         return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
 
@@ -130,15 +127,13 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 async def read_multi_form(request: web.Request) -> MultiForm:
     """Read the posted form. Raises InvalidInputError if an uploaded file is not text."""
     form = await read_posted_form(request)
-    return form.texts | {
-        name: [shopping_models.decode_text_file(files[-1].file.read())] for name, files in form.files.items()
-    }
+    return form.texts | {name: [models.decode_text_file(files[-1].file.read())] for name, files in form.files.items()}
 
 
 def parse_list_form(form: MultiForm) -> ShoppingList:
     """Parse a shopping list and the product choices made on the previous page. Raises InvalidInputError."""
     link, text = _get_text(form, "list"), _get_text(form, "text")
-    shopping_list = shopping_models.decode_list_link(link) if link else ShoppingList()
+    shopping_list = models.decode_list_link(link) if link else ShoppingList()
     if "text" in form:
         shopping_list = replace(shopping_list, text=text)
     if "file" in form:
@@ -160,7 +155,7 @@ def _get_text(form: MultiForm, name: str) -> str:
 
 def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
     """Return the product IDs in the form field `name`, which may be repeated."""
-    tokens = " ".join(form.get(name, ())).split()[: shopping_models.MAX_PREFERRED_PRODUCTS]  # a page shows fewer
+    tokens = " ".join(form.get(name, ())).split()[: models.MAX_PREFERRED_PRODUCTS]  # a page shows fewer
     return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
 
 

@@ -20,8 +20,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import _, translate_message
 from coopnode.common.money import currency_exponent
 from coopnode.common.schemas import Json
-from coopnode.modules.shopping import models as shopping_models
-from coopnode.modules.shopping import trip_export
+from coopnode.modules.shopping import models, trip_export
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
@@ -138,7 +137,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             departure = f"{selected.earliest_departure:%Y-%m-%dT%H:%M}"
             return {
-                "encoded_list": shopping_models.encode_list_link(planned.shopping_list),
+                "encoded_list": models.encode_list_link(planned.shopping_list),
                 "trip_form": trip_form,
                 "item_count": len(planned.shopping_list.parse_lines()),
                 "departure": departure,

@@ -18,5 +18,4 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
     yield from sign_in_pages.create_routes(auth)
     yield from order_pages.create_routes(auth)
     yield from saved_pages.create_address_routes(auth)
-    yield from saved_pages.create_list_routes(auth)
     yield from settings_pages.create_routes(auth)

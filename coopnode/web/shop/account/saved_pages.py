@@ -1,23 +1,19 @@
-"""The pages for an account's addresses and shopping lists."""
+"""The pages for an account's addresses."""
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 import msgspec
 from aiohttp import web
 
-from coopnode.accounts.buyers import saved_details, sign_in
+from coopnode.accounts.buyers import saved_details
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import Message
 from coopnode.common.regions import list_countries
 from coopnode.common.schemas import Json
-from coopnode.modules.shopping import models as shopping_models
-from coopnode.modules.shopping.tables import ShoppingListRow
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
@@ -26,7 +22,7 @@ from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 
-ADDRESSES_PATH, LISTS_PATH = f"{ACCOUNT_PATH}/addresses", f"{ACCOUNT_PATH}/lists"
+ADDRESSES_PATH = f"{ACCOUNT_PATH}/addresses"
 _MAX_ID = 10**9
 
 
@@ -101,71 +97,6 @@ def create_address_routes(
     yield auth.page_route(path, show_addresses)
     yield auth.form_route(path, save_address, page=path)
     yield auth.form_route(f"{path}/delete", delete_address, page=path)
-
-
-def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
-    """Return the routes of the saved shopping lists. All of a company's users see the lists that one of them shares."""
-    node = auth.node
-
-    def get_account_id(tx: Transaction, session: BuyerSession, form: Form) -> int:
-        if "shared" not in form:
-            return session.user.account_id
-        business = sign_in.find_business(tx, node.context, session.token)
-        if business is None or not business.can_edit_lists:
-            raise NodeError(
-                "For this you need the role '{role}'. Ask an administrator of your company.",
-                role=str(Message("Requester")),
-                status=403,
-                code="missing_role",
-            )
-        return business.account_id
-
-    async def show_lists(
-        request: web.Request, session: BuyerSession, form: Form | None = None, error: NodeError | None = None
-    ) -> web.Response:
-        """List the saved lists. If *form* holds a list, ask for its name."""
-
-        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            def load(account_id: int) -> list[tuple[ShoppingListRow, str]]:
-                rows = tx.buyer_accounts.list_lists(account_id)
-                return [(row, shopping_models.decode_list_link(row.encoded).text) for row in rows]
-
-            shared = [] if session.business is None else load(session.business.account_id)
-            return {"lists": load(session.user.account_id), "shared_lists": shared}
-
-        return await auth.render(request, session, "lists", build, form=form, error=error)
-
-    async def name_list(request: web.Request) -> web.Response:
-        """Take a list from the shopping list page, which has no session, and ask for its name or for a sign-in."""
-        encoded = (await auth.read_form(request)).get("list", "")
-        session = await auth.find_session(request)
-        if session is None:
-            return await auth.render(request, None, "sign_in", form={"next": f"/list#{encoded}"})
-        return await show_lists(request, session, {"list": encoded})
-
-    async def save_list(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
-        """Save a list under a name."""
-        name, encoded, now_ms = form.get("name", ""), form.get("list", ""), node.context.env.now_ms()
-        try:
-            await asyncio.to_thread(lambda: shopping_models.decode_list_link(encoded).parse_lines())  # may be too long
-            await node.write(
-                lambda tx: saved_details.save_list(tx, get_account_id(tx, session, form), name, encoded, now_ms)
-            )
-        except InvalidInputError as error:
-            return await show_lists(request, session, form, error)
-        return see_other(LISTS_PATH, done="saved")
-
-    async def delete_list(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
-        """Delete a list by name."""
-        await node.write(
-            lambda tx: tx.buyer_accounts.delete_list(get_account_id(tx, session, form), form.get("name", ""))
-        )
-        return see_other(LISTS_PATH)
-
-    yield auth.page_route(LISTS_PATH, show_lists)
-    yield web.post(f"{LISTS_PATH}/new", name_list)
-    yield auth.form_route(LISTS_PATH, save_list, page=LISTS_PATH)
-    yield auth.form_route(f"{LISTS_PATH}/delete", delete_list, page=LISTS_PATH)
 
 
 def get_checkout_defaults(tx: Transaction, session: BuyerSession, request: web.Request) -> dict[str, str]:

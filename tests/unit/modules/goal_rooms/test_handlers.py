@@ -10,8 +10,9 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import list_obligations
+from coopnode.modules.goal_rooms import MODULE, incoming_entry_limits
 from coopnode.modules.goal_rooms import handlers as room_handlers
-from coopnode.modules.goal_rooms import incoming_entry_limits
 from coopnode.modules.goal_rooms import service as room_service
 from coopnode.modules.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.modules.goal_rooms.service import DecodedRoomEntry
@@ -110,6 +111,42 @@ def test_room_converges_after_restore_from_old_backup(room_env: RoomEnvironment,
         == room_env.get_entry_ids("solar", room)
         == room_env.get_entry_ids("heat", room)
     )
+
+
+def is_module_enabled(room_env: RoomEnvironment, name: str) -> bool:
+    return room_env.net[name].context.database.read(lambda tx: tx.modules.is_enabled(MODULE))
+
+
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_node_that_never_used_rooms_handles_their_first_message(room_env: RoomEnvironment, is_restored: bool) -> None:
+    net = room_env.net
+    net.back_up("solar", "before rooms")
+    net.start("solar")
+    room_env.catch_up("solar")
+    assert not is_module_enabled(room_env, "solar")
+    room = room_env.open_room("bakery", "solar")
+    if is_restored:
+        room_env.post.run_maintenance()
+        net.connect("solar")
+        net.stop("solar")
+        net.restore("solar", "before rooms")
+        net.start("solar")
+        assert not is_module_enabled(room_env, "solar")
+        room_env.catch_up("solar")
+        room_env.converge()
+    assert is_module_enabled(room_env, "solar")
+    room_env.perform("solar", room, "comment", {"text": "I can help"})
+    assert get_chat(room_env, "bakery", room) == ["I can help"]
+    assert not is_module_enabled(room_env, "heat")
+
+
+def test_open_room_is_an_obligation(room_env: RoomEnvironment) -> None:
+    room, context = room_env.open_room("bakery", "solar"), room_env.net["solar"].context
+    assert [list(map(str, texts)) for texts in context.database.read(list_obligations.run, context)] == [
+        ["Open goal rooms: 1"]
+    ]
+    room_env.perform("solar", room, "leave")
+    assert context.database.read(list_obligations.run, context) == [[]]
 
 
 def test_rooms_are_recovered_with_only_the_keys(room_env: RoomEnvironment) -> None:

@@ -12,6 +12,7 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import list_obligations
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts import sections
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -484,3 +485,23 @@ def test_license_requests_and_declines_trigger_notifications(storefront_env: Sto
     assert storefront_env.net.run_operation("anna", rpc(ListLicenses))["incoming_requests"] == [], (
         "a license for everyone resolves all requests"
     )
+
+
+def test_licenses_and_unsettled_commissions_are_obligations(storefront_env: StorefrontEnvironment) -> None:
+    context = storefront_env.net["anna"].context
+
+    def list_texts() -> list[str]:
+        return [str(text) for texts in context.database.read(list_obligations.run, context) for text in texts]
+
+    storefront_env.grant_license(name="For all")
+    assert list_texts() == ["Published storefronts and licenses: 1"]
+    order, canceled = storefront_env.place_order("cleo"), storefront_env.place_order("cleo")
+    storefront_env.revoke_license("For all")
+    assert list_texts() == ["Unsettled commissions: 2"]
+    storefront_env.post.execute(
+        "anna", rpc(SubmitOrderAction), order=canceled, action="cancel", data={"reason": "Gone"}
+    )
+    storefront_env.fulfill_order(order)
+    assert list_texts() == ["Unsettled commissions: 1"]
+    storefront_env.net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
+    assert list_texts() == []

@@ -8,15 +8,15 @@ from pathlib import Path
 
 from coopnode.catalog.places.rpc_schemas import PostalArea
 from coopnode.catalog.schemas import CoordinatesSchema
-from coopnode.cli.demo.illustrations import Illustration
-from coopnode.cli.demo.mail_server import SHOP_DOMAIN
 from coopnode.common.errors import NodeError
+from coopnode.demo.illustrations import Illustration
+from coopnode.demo.mail_server import SHOP_DOMAIN
 from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
 from coopnode.node.rpc_schemas import ProfileInput
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 
-REPO_ROOT = Path(__file__).resolve().parents[3]
+REPO_ROOT = Path(__file__).resolve().parents[2]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import cache
 
-from coopnode.cli.demo.illustrations import Illustration, choose_illustration, render_illustration
-from coopnode.cli.demo.processes import DemoNode
+from coopnode.demo.illustrations import Illustration, choose_illustration, render_illustration
+from coopnode.demo.processes import DemoNode
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory, SaveProduct, VariantInput
 from coopnode.storage.image_store import ImageStore
 

@@ -17,14 +17,6 @@ from urllib.parse import quote
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.search import print_listings
-from coopnode.cli.demo import company
-from coopnode.cli.demo.business import set_up_business
-from coopnode.cli.demo.illustrations import render_common_illustrations
-from coopnode.cli.demo.images import add_product_images
-from coopnode.cli.demo.mail_server import DemoMailServer
-from coopnode.cli.demo.orders import PAST_ORDERS, build_order, fulfill_past_orders, has_accepted_all, place_past_orders
-from coopnode.cli.demo.processes import DemoFailedError, DemoNode
-from coopnode.cli.demo.shops import SHOPS, get_stock_files
 from coopnode.client import (
     ApiClient,
     CartEstimateRequest,
@@ -35,6 +27,14 @@ from coopnode.client import (
     PostalAddress,
 )
 from coopnode.common.money import format_amount
+from coopnode.demo import company
+from coopnode.demo.business import set_up_business
+from coopnode.demo.illustrations import render_common_illustrations
+from coopnode.demo.images import add_product_images
+from coopnode.demo.mail_server import DemoMailServer
+from coopnode.demo.orders import PAST_ORDERS, build_order, fulfill_past_orders, has_accepted_all, place_past_orders
+from coopnode.demo.processes import DemoFailedError, DemoNode
+from coopnode.demo.shops import SHOPS, get_stock_files
 from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import AttestMember, CreateCoop, CreateInvitation, JoinCoop
 from coopnode.governance.rpc_schemas import (

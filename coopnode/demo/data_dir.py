@@ -9,10 +9,10 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from coopnode.cli.demo.processes import DemoFailedError
-from coopnode.cli.demo.shops import SHOPS
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.errors import NodeError
+from coopnode.demo.processes import DemoFailedError
+from coopnode.demo.shops import SHOPS
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import StopNode
 

@@ -27,9 +27,9 @@ def demo(directory: Path | None, *, once: bool) -> None:
     Starts five node processes that join by invitation, import stock, search and vote. Without --once they keep running
     until Ctrl-C. An earlier demo is stopped and replaced.
     """
-    from coopnode.cli.demo import data_dir
-    from coopnode.cli.demo.processes import DemoFailedError
-    from coopnode.cli.demo.steps import DemoScenario
+    from coopnode.demo import data_dir
+    from coopnode.demo.processes import DemoFailedError
+    from coopnode.demo.steps import DemoScenario
 
     # Shells ignore SIGINT for background jobs, so restore the default handler.
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from coopnode.cli.demo.processes import DemoNode
 from coopnode.client import (
     ApiClient,
     CartEstimateRequest,
@@ -13,6 +12,7 @@ from coopnode.client import (
     CustomerInput,
     SellerOrderInput,
 )
+from coopnode.demo.processes import DemoNode
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME

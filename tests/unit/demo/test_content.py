@@ -8,9 +8,9 @@ from io import BytesIO
 import pytest
 from PIL import Image
 
-from coopnode.cli.demo.illustrations import Illustration, choose_illustration, render_illustration
-from coopnode.cli.demo.mail_server import DemoMailServer
-from coopnode.cli.demo.shops import SHOPS
+from coopnode.demo.illustrations import Illustration, choose_illustration, render_illustration
+from coopnode.demo.mail_server import DemoMailServer
+from coopnode.demo.shops import SHOPS
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,8 @@ from urllib.error import URLError
 from urllib.parse import urlencode
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
-from coopnode.cli.demo.mail_server import DemoMailServer
-from coopnode.cli.demo.processes import DemoFailedError, DemoNode
+from coopnode.demo.mail_server import DemoMailServer
+from coopnode.demo.processes import DemoFailedError, DemoNode
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.protocol.orders.price_lines import PriceLine

@@ -1,0 +1,30 @@
+"""Export and erasure of the lists in buyers' accounts."""
+
+from __future__ import annotations
+
+from coopnode.accounts import hooks as account_hooks
+from coopnode.core.context import NodeContext
+from coopnode.modules.shopping.account_lists import load_lists
+from coopnode.modules.shopping.models import decode_list_link
+from coopnode.modules.shopping.tables import AccountListTable
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.guests import hooks as guest_hooks
+from coopnode.sales.guests.hooks import Erasure
+from coopnode.storage import Transaction
+from coopnode.storage.tables.buyer_users import BuyerUserRow
+
+
+@account_hooks.export_personal_data.implement
+def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
+    """Return the text of each list, by name."""
+    lists = load_lists(tx, user.account_id)
+    return {"shopping_lists": {name: decode_list_link(encoded).text for name, encoded in lists.items()}}
+
+
+@guest_hooks.erase_personal_data.implement
+def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) -> dict[str, int]:
+    """Delete the accounts' lists."""
+    for account_id in erasure.account_ids:
+        for name in load_lists(tx, account_id):
+            tx.table(AccountListTable).delete_list(account_id, name)
+    return {}
