@@ -1,6 +1,6 @@
 """Kinds of background jobs, and setting aside an item that a background task cannot process.
 
-A feature declares a `JobKind`, lists it in its module's `JOB_KINDS` and names that module in `node.registry`. It
+A feature declares a `JobKind`, lists it in a file's `JOB_KINDS` and names that file in its manifest. It
 then queues work with `tx.jobs.add`, or reports a bad item and goes on with the next:
 
     MESSAGE_JOB = JobKind("message", Message("Process a message"), run=in_transaction(process_again))

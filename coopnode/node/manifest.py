@@ -8,6 +8,7 @@ MANIFEST = Manifest(
         "operations": ["backup", "profile", "publish", "status", "takeover"],
         "succession.operations": ["coop"],
         "network_operations": ["coop", "https"],
+        "feature_operations": ["feature"],
         "job_operations": ["job"],
     },
     jobs={

@@ -393,3 +393,43 @@ class DiscardJobs(RpcRequest[ChangedJobs], tag="job.discard"):
 
     permission = Permission.SECURITY_WRITE  # a job can be the owner's notice of changed credentials
     job: Annotated[str, Argument("ID_OR_KIND")]
+
+
+class FeatureView(Struct):
+    """An optional feature."""
+
+    name: str
+    title: Message
+    description: Message
+    is_enabled: bool
+    is_opt_in: bool
+    """False if buyers and other members can use it at any time, which switches it on."""
+    commands: list[str]
+    pages: list[tuple[Message, str]]
+    """(label, path) of its admin pages."""
+
+
+class FeatureList(Struct):
+    """All installed features, by name."""
+
+    features: list[FeatureView]
+
+
+class ListFeatures(RpcRequest[FeatureList], tag="feature.list"):
+    """List the optional features and whether they are on."""
+
+    permission = Permission.SETTINGS_READ
+
+
+class EnableFeature(RpcRequest[FeatureView], tag="feature.enable"):
+    """Switch a feature on, which adds its pages to the admin menu."""
+
+    permission = Permission.SETTINGS_WRITE
+    name: str
+
+
+class DisableFeature(RpcRequest[FeatureView], tag="feature.disable"):
+    """Switch a feature off. Its data is kept."""
+
+    permission = Permission.SETTINGS_WRITE
+    name: str

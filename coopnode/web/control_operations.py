@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from functools import cached_property
 from typing import Any
 
 import msgspec
@@ -27,10 +26,6 @@ from coopnode.governance.rpc_schemas import (
     VerifyMinutes,
 )
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
-from coopnode.modules.feeds.rpc_schemas import AcceptFeedChanges, AddFeed, FeedView, ReportFeedSale, RunFeed
-from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
-from coopnode.modules.feeds.service import get_scheduler
-from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.liveness import report as liveness
@@ -68,7 +63,6 @@ from coopnode.web.shutdown import ShutdownController
 
 with lazy_imports():
     from coopnode.governance import audit
-    from coopnode.modules.hosting import management
 
 
 class ControlOperations:
@@ -93,11 +87,6 @@ class ControlOperations:
             ConfirmBallot: self._confirm_ballot,
             ExportSecretPoll: self._export_secret_poll,
             VerifyMinutes: self._verify_minutes,
-            # Feeds
-            AddFeed: self._add_feed,
-            RunFeed: self._run_feed,
-            AcceptFeedChanges: self._accept_feed_changes,
-            ReportFeedSale: lambda request: get_scheduler(node).report_sale(request),
             LookUpBarcode: self._look_up_barcode,
             # Node
             GetStatus: self._get_status,
@@ -105,18 +94,10 @@ class ControlOperations:
             StartSync: self._start_sync,
             GetSyncReport: self._get_sync_report,
             SendTestNotification: self._send_test_notification,
-            AddTenant: lambda request: self._tenants.add(request),
-            CreateTenantLogin: lambda request: self._tenants.create_login(request),
-            StartTenant: lambda request: self._tenants.start(request),
-            StopTenant: lambda request: self._tenants.stop(request),
             ReloadSettings: self._reload_settings,
             StopNode: self._request_stop,
             RestartNode: self._request_restart,
         }
-
-    @cached_property
-    def _tenants(self) -> management.TenantManager:
-        return management.TenantManager(self._node)
 
     def stop(self) -> None:
         """Cancel a sync that a command has started."""
@@ -211,18 +192,6 @@ class ControlOperations:
             )
         )
         return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
-
-    async def _add_feed(self, request: AddFeed) -> FeedView:
-        """Add an inventory feed and run it immediately."""
-        feed = await self._node.execute(request)
-        get_scheduler(self._node).wake()
-        return feed
-
-    async def _run_feed(self, request: RunFeed) -> FeedRunResult:
-        return await get_scheduler(self._node).run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
-
-    async def _accept_feed_changes(self, request: AcceptFeedChanges) -> FeedRunResult:
-        return await get_scheduler(self._node).run(request.name, FeedTrigger.MANUAL, accept=True)
 
     async def _confirm_ballot(self, request: ConfirmBallot) -> BallotStatus:
         await confirm_ballots(self._node)

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from msgspec.structs import asdict
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, query
+from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.modules.feeds import credentials, models, webhooks
 from coopnode.modules.feeds.credentials import FeedSecrets
 from coopnode.modules.feeds.rpc_schemas import (
+    AcceptFeedChanges,
     AddFeed,
     FeedList,
     FeedLog,
@@ -24,12 +26,18 @@ from coopnode.modules.feeds.rpc_schemas import (
     ListFeeds,
     PauseFeed,
     RemoveFeed,
+    ReportFeedSale,
+    RunFeed,
 )
-from coopnode.modules.feeds.run_log import FeedRunResult, parse_log_entry
+from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleTable
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from coopnode.modules.feeds.scheduler import FeedScheduler
+    from coopnode.node.runtime import NodeRuntime
 
 MAX_FEEDS = 50
 """The maximum number of feeds on one node."""
@@ -158,8 +166,31 @@ def _build_feed_view(tx: Transaction, row: FeedRow) -> FeedView:
     )
 
 
+def _get_scheduler(node: NodeRuntime) -> FeedScheduler:
+    from coopnode.modules.feeds.service import get_scheduler  # the command line does not need a node's code
+
+    return get_scheduler(node)
+
+
+async def _add_and_run_feed(node: NodeRuntime, request: AddFeed) -> FeedView:
+    feed = await node.transact(request)
+    _get_scheduler(node).wake()
+    return feed
+
+
+async def _run_feed(node: NodeRuntime, request: RunFeed) -> FeedRunResult:
+    return await _get_scheduler(node).run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
+
+
+async def _accept_changes(node: NodeRuntime, request: AcceptFeedChanges) -> FeedRunResult:
+    return await _get_scheduler(node).run(request.name, FeedTrigger.MANUAL, accept=True)
+
+
 OPERATIONS = (
-    mutation(AddFeed, add_feed),
+    mutation(AddFeed, add_feed, on_node=_add_and_run_feed),
+    node_operation(RunFeed, _run_feed),
+    node_operation(AcceptFeedChanges, _accept_changes),
+    node_operation(ReportFeedSale, lambda node, request: _get_scheduler(node).report_sale(request)),
     query(ListFeeds, list_feeds),
     query(GetFeedLog, get_feed_log),
     query(GetFeedWebhook, get_feed_webhook),

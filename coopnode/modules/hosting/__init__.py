@@ -17,6 +17,8 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/hosting"]},
     menu=[MenuEntry("coop", Message("Hosted shops"), "/admin/hosting", "security:write")],
     is_configured=lambda _config, data_dir: any((data_dir.path / TENANTS_DIR).glob("*.json")),
-    routes={"middleware": ["/at/"]},
-    providers={"service": {"hosting": "middleware:HostingService"}},
+    routes={"service": ["/at/"]},
+    providers={"service": {"hosting": "service:HostingService"}},
+    operations={"operations": ["host"]},
+    hooks={"hooks": ["list_obligations"]},
 )

@@ -10,7 +10,7 @@ from aiohttp import web
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.hosting.management import TenantManager, summarize_tenant
+from coopnode.modules.hosting.operations import TenantManager, summarize_tenant
 from coopnode.modules.hosting.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
 from coopnode.web.admin import joining

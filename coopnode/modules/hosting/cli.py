@@ -85,7 +85,7 @@ def add_tenant(
 @add_command(host, "list")
 def list_tenants(state: CliContext) -> None:
     """List hosted sellers with status and resource usage."""
-    from coopnode.modules.hosting.management import summarize_tenant
+    from coopnode.modules.hosting.operations import summarize_tenant
 
     summaries = [summarize_tenant(tenant) for tenant in _load_tenants(state).list_all()]
     output.exit_if_json({"sellers": summaries})

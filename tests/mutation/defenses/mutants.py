@@ -1629,7 +1629,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/hosting/management.py",
+        "coopnode/modules/hosting/operations.py",
         (
             "other.name != name",
             "False",
@@ -1770,7 +1770,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/hosting/middleware.py",
+        "coopnode/modules/hosting/service.py",
         (
             "    headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))",
             '    headers.append((hdrs.X_FORWARDED_FOR, request.headers.get("X-Forwarded-For", "")))',

@@ -25,7 +25,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.modules.hosting.middleware import HostingService
+from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hub.workers.pool import WorkerPool
 from coopnode.node.runtime import NodeRuntime

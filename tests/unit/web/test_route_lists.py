@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from coopnode.modules.hosting import middleware as tenant_proxy
+from coopnode.modules.hosting import service as tenant_proxy
 from coopnode.modules.hub.workers.pool import WORKER_ROUTES
 from coopnode.web.app import create_app
 from coopnode.web.middleware.fair_queue import SEARCH_ROUTES

@@ -15,7 +15,7 @@ from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
 from coopnode.integrations.rpc_schemas import AddApiToken
 from coopnode.inventory.rpc_schemas import ListInventory
-from coopnode.modules.hosting import middleware as tenant_proxy
+from coopnode.modules.hosting import service as tenant_proxy
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import HostedTenant
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront

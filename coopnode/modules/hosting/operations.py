@@ -12,9 +12,9 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import open_context
+from coopnode.core.rpc import node_operation
 from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
 from coopnode.modules.hosting import MODULE
-from coopnode.modules.hosting.middleware import HostingService
 from coopnode.modules.hosting.rpc_schemas import (
     AddedTenant,
     AddTenant,
@@ -23,6 +23,7 @@ from coopnode.modules.hosting.rpc_schemas import (
     StopTenant,
     TenantSummary,
 )
+from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.https import addresses
@@ -174,3 +175,11 @@ def _get_memory_bytes(pid: int) -> int | None:
     except (OSError, ValueError):
         return None
     return None if match is None else int(match[1]) * 1024
+
+
+OPERATIONS = (
+    node_operation(AddTenant, lambda node, request: TenantManager(node).add(request)),
+    node_operation(CreateTenantLogin, lambda node, request: TenantManager(node).create_login(request)),
+    node_operation(StartTenant, lambda node, request: TenantManager(node).start(request)),
+    node_operation(StopTenant, lambda node, request: TenantManager(node).stop(request)),
+)
