@@ -23,7 +23,6 @@ from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
@@ -34,10 +33,6 @@ from coopnode.node.succession import handover
 from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
-
-with lazy_imports():
-    from coopnode.governance.members import founding, keys
-    from coopnode.node.succession import operations as succession
 
 
 class LocalRpcClient:
@@ -84,13 +79,19 @@ class LocalRpcClient:
         return result
 
     def _join_coop(self, request: JoinCoop) -> JoinResult:
+        from coopnode.governance.members import founding
+
         return asyncio.run(founding.join_coop(self._context, request))
 
     def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
+        from coopnode.node.succession import operations as succession
+
         fetched = asyncio.run(succession.fetch_successor(self._context, request))
         return self._context.write(succession.join_successor, self._context, *fetched)
 
     def _recover_keys(self, request: RecoverKeys) -> RecoveredIdentity:
+        from coopnode.governance.members import keys
+
         member_names = asyncio.run(fetch_chain(self._context, request.invitation))
         return self._context.write(keys.recover_keys, self._context, request, member_names)
 

@@ -3,10 +3,6 @@
 from __future__ import annotations
 
 from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.common.lazy_imports import lazy_imports
-
-with lazy_imports():
-    import email_validator
 
 MAX_ADDRESS_CHARS = 254
 
@@ -20,6 +16,8 @@ def normalize_email(text: str, *, prefer_ascii: bool = False) -> str:
     # Mail software decodes an RFC 2047 encoded word, which can yield another address or none.
     if not 0 < len(text) <= MAX_ADDRESS_CHARS or "=?" in text:
         return ""
+    import email_validator
+
     try:
         address = email_validator.validate_email(text, check_deliverability=False, test_environment=True)
     except ValueError:

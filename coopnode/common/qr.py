@@ -7,16 +7,14 @@ from io import BytesIO
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.image_processing import resize_image
-from coopnode.common.lazy_imports import lazy_imports
-
-with lazy_imports():
-    import segno
 
 _SCAN_SIDE_PX = 2_000
 
 
 def render_qr_svg(url: str) -> str:
     """Return a QR code for a URL as inline SVG."""
+    import segno
+
     return str(segno.make_qr(url, error="m").svg_inline(scale=3, border=4, omitsize=True, light="#fff"))
 
 

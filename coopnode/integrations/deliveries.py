@@ -14,14 +14,10 @@ from datetime import UTC, datetime, timedelta
 
 import msgspec
 
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.storage import Transaction
 from coopnode.storage.tables.webhooks import WebhookEndpointRow, WebhookEvent
-
-with lazy_imports():
-    from coopnode.integrations import orders, schemas, webhooks
 
 RETRY_DELAYS_S = (5, 5 * 60, 30 * 60, *(hours * 3_600 for hours in (2, 5, 10, 14, 20, 24)))
 """The specification's example schedule: ten attempts within about three days."""
@@ -40,6 +36,8 @@ def build_request(
     tx: Transaction, context: NodeContext, endpoint: WebhookEndpointRow, event: WebhookEvent
 ) -> SignedRequest:
     """Return the request for an attempt now. Raises SecretDecryptionError, or NodeError if the order is unreadable."""
+    from coopnode.integrations import webhooks
+
     now_ms, body = context.env.now_ms(), _encode_payload(tx, context, event)
     keys = [keystore.decrypt_secret(context.keys, endpoint.secret, webhooks.SECRET_LABEL)]
     if endpoint.previous_secret is not None and now_ms < endpoint.previous_until_ms:
@@ -60,6 +58,8 @@ def build_request(
 def _encode_payload(tx: Transaction, context: NodeContext, event: WebhookEvent) -> bytes:
     timestamp = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=event.created_at_ms)
     if event.thread_id is not None:
+        from coopnode.integrations import orders, schemas
+
         order = orders.load_admin_order(tx, context, orders.find_sale(tx, event.thread_id.hex()))
         return msgspec.json.encode(schemas.OrderWebhookPayload(type=event.event_type, timestamp=timestamp, data=order))
     data = msgspec.json.decode(event.data)

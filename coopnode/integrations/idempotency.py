@@ -11,12 +11,8 @@ import re
 from dataclasses import dataclass
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.storage import Transaction
 from coopnode.storage.tables.api_tokens import IdempotencyRecord
-
-with lazy_imports():
-    from coopnode.integrations import schemas
 
 KEY_LIFETIME_MS = 7 * 24 * 3_600_000
 """Long enough for a till that was switched off over a weekend."""
@@ -32,6 +28,8 @@ class RequestFingerprint:
 
 def compute_fingerprint(token_secret: str, key: str, request: bytes) -> RequestFingerprint:
     """Hash an idempotency key and the canonical form of its request. Raises InvalidInputError."""
+    from coopnode.integrations import schemas
+
     if not re.fullmatch(schemas.IDEMPOTENCY_KEY_PATTERN, key):
         raise InvalidInputError("The Idempotency-Key must be 1 to 255 ASCII characters without spaces, such as a UUID.")
     key_hash = hmac.digest(token_secret.encode(), key.encode(), "sha256")

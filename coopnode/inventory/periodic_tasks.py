@@ -4,15 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.supervision import idle, report_progress
 from coopnode.storage import Transaction
-
-with lazy_imports():
-    from coopnode.inventory import product_states
-    from coopnode.inventory.importers import journal
 
 MAX_WAIT_S = 2.0
 """How soon a new price schedule, or an import whose client has gone, is noticed."""
@@ -26,6 +21,9 @@ def get_wait_s(tx: Transaction, context: NodeContext) -> float:
 
 def run_due_work(tx: Transaction, context: NodeContext) -> None:
     """Do as much of the work that is due as fits in a short transaction."""
+    from coopnode.inventory import product_states
+    from coopnode.inventory.importers import journal
+
     if journal.is_applying(tx):
         journal.apply_next_batches(tx, context)
     else:

@@ -14,7 +14,6 @@ from coopnode.catalog.visibility import load_visibility
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import get_locale
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
@@ -34,10 +33,6 @@ from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
 from coopnode.storage.tables.listing_reports import ReportRow
 from coopnode.storage.tables.notifications import DeliveryChannel
-
-with lazy_imports():
-    from coopnode.sales.guests import email_consent, email_limits
-    from coopnode.sales.orders import notifications
 
 OPERATOR_SCOPE, REPORTER_SCOPE = "report", "reporter"
 """Who a notification about a report is for."""
@@ -95,8 +90,13 @@ def check_draft(draft: ReportDraft) -> ReportDraft:
 
 def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> str:
     """Store a draft from `check_draft`, notify the operator, and return the token of the reporter's link."""
+    from coopnode.sales.guests import email_consent
+
     report_id, now_ms = context.env.random_bytes(_ID_BYTES), context.env.now_ms()
     if not is_reported(tx, draft.member_id, draft.sku):  # One notification per listing, however many report it.
+        from coopnode.sales.guests import email_limits
+        from coopnode.sales.orders import notifications
+
         channels = notifications.get_notification_channels(MessageBox(tx, context), is_guest=False, has_email=False)
         channels = email_limits.limit_email(tx, email_limits.EmailTopic.REPORTS, channels, now_ms)
         tx.notifications.add(report_id, OPERATOR_SCOPE, RECEIVED, now_ms, channels - {DeliveryChannel.WEB})
@@ -182,6 +182,8 @@ def dismiss_report(tx: Transaction, context: NodeContext, request: DismissReport
 
 
 def _decide(tx: Transaction, context: NodeContext, row: ReportRow, status: ReportStatus, reason: str) -> ReportRow:
+    from coopnode.sales.orders import notifications
+
     now_ms = context.env.now_ms()
     decided = replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
     tx.listing_reports.save(decided)

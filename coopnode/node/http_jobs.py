@@ -8,7 +8,6 @@ from http import HTTPStatus
 import aiohttp
 
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.keystore import SecretDecryptionError
@@ -17,9 +16,6 @@ from coopnode.p2p.address_policy import AddressNotAllowedError, AddressPolicy, o
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.webhooks import WEBHOOK_JOB, decode_event
-
-with lazy_imports():
-    from coopnode.integrations import webhooks
 
 REQUEST_TIMEOUT_S = 15.0
 PAUSE_CHECK_MS = 300_000
@@ -33,6 +29,8 @@ async def _send_webhook(host: NodeHost, job: JobRow) -> JobResult:
         request = await host.read(build_request, host.context, endpoint, decode_event(job))
     except SecretDecryptionError:
         return JobResult(Message("The secret was encrypted with keys that have been replaced. Rotate it."))
+    from coopnode.integrations import webhooks
+
     result, _body = await post_request(host, request, webhooks.get_address_policy(host.context.config, request.url))
     if result.response_status == HTTPStatus.GONE:
         await host.write(_pause_endpoint, endpoint.name)

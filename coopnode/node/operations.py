@@ -12,7 +12,6 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common import regions
 from coopnode.common.i18n import _
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import list_warnings
@@ -36,9 +35,6 @@ from coopnode.node.rpc_schemas import (
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.storage import Transaction, snapshot
-
-with lazy_imports():
-    from coopnode.catalog import opening_hours
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
@@ -126,6 +122,8 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> P
     context.check_name(tx, request.profile.name or "")
     record = msgspec.to_builtins(request.profile)
     if request.profile.opening_hours is not None:
+        from coopnode.catalog import opening_hours
+
         record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)
     if request.profile.logo:
         record["logo"] = bytes.fromhex(request.profile.logo)

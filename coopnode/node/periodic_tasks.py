@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from coopnode.accounts import audit
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.supervision import TaskWork, idle, repeat
@@ -17,10 +16,6 @@ from coopnode.governance import countersignatures
 from coopnode.integrations import idempotency
 from coopnode.storage import Transaction
 from coopnode.treasury import totals
-
-with lazy_imports():
-    from coopnode.moderation import reports
-
 
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
 MAINTENANCE_INTERVAL_S = 300.0
@@ -60,4 +55,8 @@ async def update_treasury_totals(host: NodeHost, sleep: Callable[[float], Awaita
 
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
-    return reports.erase_expired_reports(tx, context) if tx.meta.has_feature_data() else 0
+    if not tx.meta.has_feature_data():
+        return 0
+    from coopnode.moderation import reports
+
+    return reports.erase_expired_reports(tx, context)

@@ -17,14 +17,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.queries import CatalogCache
 from coopnode.catalog.search.indexer import SearchIndexer
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core import own_records
@@ -74,7 +73,7 @@ from coopnode.protocol.p2p.overlay import is_full_mesh
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.post_commit import PostCommit
 
-with lazy_imports():
+if TYPE_CHECKING:
     from coopnode.p2p import mdns
 
 P = ParamSpec("P")
@@ -225,6 +224,8 @@ class NodeRuntime:
         for head in list(self.context.publisher.recovery_targets.values()):
             self.sync_scheduler.schedule(head, None)
         if self._discovery is None and self.context.config.discovery:
+            from coopnode.p2p import mdns
+
             self._discovery = mdns.MdnsDiscovery(
                 membership.coop_id, self.context.member_id, self.reachability.listen_url, self._on_peer_discovered
             )
@@ -548,6 +549,8 @@ class NodeRuntime:
             task.add_done_callback(self._address_tasks.discard)
 
     async def _save_discovered_address(self, url: str, member_id: bytes) -> None:
+        from coopnode.p2p import mdns
+
         await self.write(mdns.save_hint, self.context, self.peer_client.get_policy("zeroconf"), url, member_id)
         if self._dialer is not None:
             self._dialer.wake()

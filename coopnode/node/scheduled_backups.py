@@ -10,15 +10,11 @@ from pathlib import Path
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.protocol.durations import HOUR_MS
 from coopnode.storage import StorageError
-
-with lazy_imports():
-    from coopnode.node import backup, operations
 
 log = logging.getLogger(__name__)
 RETRY_MS = HOUR_MS // 4
@@ -68,6 +64,8 @@ class BackupScheduler:
         """Return this node's readable backups, newest first."""
         backups = []
         for path in sorted(self.directory.glob(f"coopnode-{self._context.member_id.hex()[:8]}-*.backup"), reverse=True):
+            from coopnode.node import backup
+
             try:
                 backups.append(StoredBackup(path, backup.read_backup_info(path).created_at_ms, path.stat().st_size))
             except (OSError, NodeError):
@@ -114,6 +112,8 @@ class BackupScheduler:
                 await self.back_up()
 
     def _write_backup(self) -> None:
+        from coopnode.node import backup, operations
+
         context = self._context
         if not context.config.backup_directory:
             self.directory.mkdir(mode=0o700, exist_ok=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus.trustees import list_waiting_polls, load_counted_ballots
 from coopnode.core.supervision import idle
 from coopnode.p2p.host import PeerHost
@@ -10,9 +9,6 @@ from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
-
-with lazy_imports():
-    from coopnode.governance import operations
 
 CHECK_INTERVAL_S, MAX_BACKOFF_S = 2.0, 300.0
 
@@ -35,6 +31,8 @@ async def run_trustee_catch_up(host: PeerHost, forwarder: QueryForwarder) -> Non
 
 async def fetch_export_records(host: PeerHost, forwarder: QueryForwarder, proposal: str) -> None:
     """Fetch what the export of a poll lacks, as far as other members have it. Raises NodeError if it has no export."""
+    from coopnode.governance import operations
+
     poll = await host.read(operations.find_decrypted_poll, host.context, proposal)
     await _complete_ballots(host, forwarder, poll)
     message_ids = {message_id for ids in poll.require_secret().message_ids for message_id in ids}

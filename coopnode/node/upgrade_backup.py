@@ -16,15 +16,10 @@ from coopnode.common import config
 from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.node.rpc_schemas import BackupSource
 from coopnode.storage import StorageError, snapshot, versions
 from coopnode.storage.engines import open_read_only
-
-with lazy_imports():
-    from coopnode.node import backup
-    from coopnode.node.archives import archive
 
 log = logging.getLogger(__name__)
 UPGRADE_BACKUP_PREFIX = f"{PREVIOUS_PREFIX}upgrade-"
@@ -55,6 +50,8 @@ def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: 
     if not is_older:
         return ""
     keys = keystore.load_keys(data_dir.keys, passphrase)
+    from coopnode.node import backup
+
     with data_dir.lock(), backup.backup_lock(data_dir):
         file, reason = _create_backup(data_dir, url, keys.identity.member_id, env)
     if file is None:
@@ -77,6 +74,9 @@ def _get_rollback_hint(data_dir: DataDirectory) -> str:
 
 def _create_backup(data_dir: DataDirectory, url: str, member_id: bytes, env: Environment) -> tuple[Path | None, str]:
     """Back up the node and delete older upgrade backups. Return (path, "") on success, or (None, reason)."""
+    from coopnode.node import backup
+    from coopnode.node.archives import archive
+
     for path in data_dir.path.glob(f"{UPGRADE_BACKUP_PREFIX}*.part"):  # left by an interrupted upgrade
         path.unlink()
     old_backups = list_upgrade_backups(data_dir)

@@ -10,13 +10,12 @@ from __future__ import annotations
 import re
 from binascii import crc32
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from coopnode.common.features import get_modules
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
 
-with lazy_imports():
+if TYPE_CHECKING:
     from coopnode.storage import _sqlite_utils
 
 MIGRATION_SET = "coopnode"
@@ -46,6 +45,8 @@ MIGRATIONS = [
 
 def build_migrations() -> _sqlite_utils.Migrations:
     """Return the migrations as a set that sqlite-utils can apply."""
+    from coopnode.storage import _sqlite_utils
+
     migrations = _sqlite_utils.Migrations(MIGRATION_SET)
     for migration in MIGRATIONS:
         migrations()(migration)

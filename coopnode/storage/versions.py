@@ -13,11 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode import __version__
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.storage.migrations import MIGRATIONS, build_migrations
-
-with lazy_imports():
-    from coopnode.storage import _sqlite_utils
 
 REQUIRED_VERSION_KEY = "needs_version"
 """Key in `meta` for the oldest coopnode version that can read this schema."""
@@ -75,6 +71,8 @@ def upgrade_schema(connection: sqlite3.Connection) -> None:
     """Apply all pending migrations atomically."""
     if _get_known_migrations() <= _get_applied_migrations(connection):
         return
+    from coopnode.storage import _sqlite_utils
+
     database: Any = _sqlite_utils.Database(connection)
     build_migrations().pending(database)  # creates the table of applied migrations, which commits
     connection.execute("BEGIN IMMEDIATE")

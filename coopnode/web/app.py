@@ -9,13 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
+from typing import TYPE_CHECKING
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from coopnode.common.garbage_collector import reduce_collections
 from coopnode.common.https_config import HTTPS_AUTO
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
@@ -56,8 +56,8 @@ from coopnode.web.shutdown import (
     drain_connections,
 )
 
-with lazy_imports():
-    from coopnode.web import control_operations
+if TYPE_CHECKING:
+    from coopnode.web.control_operations import ControlOperations
 
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
@@ -95,7 +95,7 @@ def create_app(node: NodeRuntime) -> web.Application:
     app[METRICS_KEY], app[TUNNEL_APP_KEY] = metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(endpoints.create_routes(node, readiness, metrics))
-    route_groups.add_route_groups(app, tunnel_app, node, services)
+    route_groups.add_route_groups(app, tunnel_app, services)
     return app
 
 
@@ -152,7 +152,13 @@ async def serve(
     listener, router_ports = PublicListener(runner), RouterPorts(context, node.reachability.set_router_address)
     node.certificates.get_router_problem = router_ports.get_problem
     metrics = runner.app[METRICS_KEY]
-    control = ControlServer(node, lambda: control_operations.ControlOperations(node, shutdown, metrics))
+
+    def load_operations() -> ControlOperations:
+        from coopnode.web.control_operations import ControlOperations
+
+        return ControlOperations(node, shutdown, metrics)
+
+    control = ControlServer(node, load_operations)
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()

@@ -14,7 +14,6 @@ from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation
 from coopnode.governance.rpc_schemas import (
@@ -60,9 +59,6 @@ from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
 from coopnode.web.services import listing_lookup
 from coopnode.web.shutdown import ShutdownController
-
-with lazy_imports():
-    from coopnode.governance import audit
 
 
 class ControlOperations:
@@ -203,6 +199,8 @@ class ControlOperations:
 
     async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
         """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""
+        from coopnode.governance import audit
+
         node = self._node
         report = await node.read(audit.audit_chain, node.context)
         for _, poll_id, root in report.unverified:

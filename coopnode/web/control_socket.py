@@ -11,6 +11,7 @@ import json
 import os
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import msgpack
 import msgspec
@@ -18,11 +19,10 @@ from aiohttp import web
 
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.errors import NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import StorageError
 
-with lazy_imports():
+if TYPE_CHECKING:
     from coopnode.web import control_operations
 
 MAX_REQUEST_BYTES = 64 * 1024 * 1024

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import threading
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from typing import Any, NoReturn
 
 from aiohttp import web
@@ -24,12 +24,14 @@ class LazyRoutes(web.AbstractResource):
 
     def __init__(
         self,
-        prefixes: tuple[str, ...],
+        prefixes: Sequence[str],
         create_routes: Callable[[], Iterable[web.AbstractRouteDef]],
         condition: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         super().__init__()
         self._prefixes = re.compile("|".join(map(re.escape, prefixes)).replace(r"\*", "[^/]+").replace(r"\$", "$"))
+        roots = (root for root in ("/admin", "/api") if all(re.match(f"{root}[/$]", path) for path in prefixes))
+        self._section = next(roots, "/")
         self._create_routes, self._condition = create_routes, condition
         self._router: web.UrlDispatcher | None = None
 
@@ -60,8 +62,8 @@ class LazyRoutes(web.AbstractResource):
 
     @property
     def canonical(self) -> str:
-        """The root, so that the router asks this group about every path that it cannot resolve otherwise."""
-        return "/"
+        """The path under which the router asks this group, so that a request passes few groups."""
+        return self._section
 
     def raw_match(self, path: str) -> bool:
         """Return False: no route can be added to the group from outside."""

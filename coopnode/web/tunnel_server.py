@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator
 from aiohttp import hdrs, web
 
 from coopnode.common.errors import NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import IMAGE_PATH
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
@@ -20,9 +19,6 @@ from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.tunnel import sign_listener_proof
 from coopnode.web.middleware.connection_limits import create_limited_runner
 from coopnode.web.middleware.rate_limit import IS_TUNNEL_KEY, RELAY_CLIENT_PREFIX
-
-with lazy_imports():
-    from coopnode.web.api import endpoints
 
 
 class TunnelServer:
@@ -65,6 +61,8 @@ class TunnelServer:
 
 def select_shared_routes(public_routes: Iterable[web.RouteDef]) -> Iterator[web.RouteDef]:
     """Return those public routes that other nodes also request through the tunnel."""
+    from coopnode.web.api import endpoints
+
     shared = (endpoints.GENESIS, endpoints.ROSTER_PROOF, endpoints.MEMBERS)
     paths = {endpoint.path for endpoint in shared}
     return (

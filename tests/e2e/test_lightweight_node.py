@@ -13,7 +13,7 @@ from tests.unit.cli.runner import NodeCli
 DEFERRED_MODULES = (
     *("jinja2", "sqlite_utils", "segno", "stdnum", "aiosmtplib", "opening_hours", "prometheus_client"),
     *("coopnode.sales.orders.handlers", "coopnode.modules.goal_rooms.service", "coopnode.modules.feeds.scheduler"),
-    *("coopnode.web.admin.routes", "coopnode.web.shop.routes", "coopnode.web.control_operations"),
+    *("coopnode.web.admin.dashboard", "coopnode.web.shop.catalog", "coopnode.web.control_operations"),
 )
 SCRIPT = """
 import sys, threading
@@ -48,6 +48,6 @@ def test_features_are_loaded_by_their_first_request(tmp_path: Path) -> None:
             url = next(match[0] for line in output if (match := re.search(r"http://127\.0\.0\.1:\d+", line)))
             assert list_modules_after(f"{url}/api/v1/products?q=flour").intersection(DEFERRED_MODULES) == set()
             loaded = list_modules_after(f"{url}/")
-            assert ("jinja2" in loaded, "coopnode.web.admin.routes" in loaded) == (True, False)
+            assert ("jinja2" in loaded, "coopnode.web.admin.dashboard" in loaded) == (True, False)
         finally:
             node.terminate()

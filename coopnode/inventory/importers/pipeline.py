@@ -15,12 +15,11 @@ from typing import TYPE_CHECKING
 from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.inventory.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
 from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
 
-with lazy_imports():
-    from coopnode.inventory.importers import models, price_tiers, reader, unread_columns
+if TYPE_CHECKING:
+    from coopnode.inventory.importers import models
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
@@ -48,6 +47,8 @@ class FileReading:
         now_ms: int,
     ) -> None:
         """Open the file. Every row that is read is counted in `report`. Raises UnreadableFileError."""
+        from coopnode.inventory.importers import price_tiers, reader
+
         self._file = reader.open_import_file(
             file,
             format_name=format_name,
@@ -64,6 +65,8 @@ class FileReading:
 
     def ask(self, ignored_columns: Iterable[str] = ()) -> list[Message]:
         """Add the unread columns to the report, and return what the seller must confirm about the file."""
+        from coopnode.inventory.importers import unread_columns
+
         unread = {column.name: column for column in self._file.find_unread() if column.name}
         self._report.unread_columns = list(unread)[:MAX_UNREAD_COLUMNS]
         ignored = {name.casefold() for name in ignored_columns}
@@ -82,6 +85,8 @@ def iter_valid_records(
     from coopnode.inventory.importers.patches import encode_rows
 
     for row, records in encode_rows(rows, updated_at_ms):
+        from coopnode.inventory.importers import models
+
         if isinstance(row, models.ImportedListing):
             report.imported += 1
         elif isinstance(row, models.BadRow):
@@ -96,6 +101,8 @@ def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: M
     with file.open("rb") as stream:
         if stream.read(2) in (b"PK", b"\xd0\xcf"):
             return ""  # we never export spreadsheets, and opening one is slow
+    from coopnode.inventory.importers import reader
+
     name = reader.detect_format_name(file, format_name=format_name, lookup_mapping=lookup_mapping)
     return name if name in ("google", "dfc", "ubl") else ""
 

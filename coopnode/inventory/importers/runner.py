@@ -17,7 +17,6 @@ from coopnode import __version__
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.inventory.importers import pipeline
 from coopnode.inventory.rpc_schemas import (
@@ -32,9 +31,6 @@ from coopnode.inventory.rpc_schemas import (
     PreviewImport,
     UndoImport,
 )
-
-with lazy_imports():
-    from coopnode.inventory.importers import models
 
 
 class RpcExecutor(Protocol):
@@ -131,6 +127,8 @@ def _prepare(
     on_rows: Callable[[int], None],
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
+    from coopnode.inventory.importers import models
+
     outcome, context = ImportOutcome(), models.ReadContext(options.currency, started.country)
     report, row_count = outcome.report, 0
     reading = pipeline.FileReading(data_dir, file, options.format_name, context, report, started.now_ms)

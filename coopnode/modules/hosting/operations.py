@@ -9,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.context import open_context
 from coopnode.core.rpc import node_operation
@@ -30,10 +29,6 @@ from coopnode.node.https import addresses
 from coopnode.node.rpc_schemas import Acknowledgment, CreateLoginLink, GetStatus, LoginLink
 from coopnode.node.runtime import NodeRuntime
 
-with lazy_imports():
-    from coopnode.governance.members import founding
-    from coopnode.node.setup import new_node
-
 STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
 
 
@@ -47,6 +42,8 @@ class TenantManager:
 
     async def add(self, request: AddTenant) -> AddedTenant:
         """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
+        from coopnode.node.setup import new_node
+
         node, name = self._node, request.name
         if node.context.config.hosting_url:
             raise InvalidInputError("A hosted shop cannot host other shops.")
@@ -74,6 +71,8 @@ class TenantManager:
         )
 
     def _join(self, tenant: HostedTenant, request: JoinCoop, passphrase: str | None) -> JoinResult:
+        from coopnode.governance.members import founding
+
         context, lock = open_context(tenant.data_dir, self._node.context.env, passphrase)
         try:
             context.consensus.heartbeats.is_node_running = False

@@ -23,7 +23,6 @@ from yarl import URL
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import _
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, TenantStatus, parse_tenant_host
@@ -47,11 +46,6 @@ from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services.container import WebServices
-
-with lazy_imports():
-    from coopnode.node.archives import archive_encryption
-    from coopnode.web.admin import tenant_export
-    from coopnode.web.rendering import templates
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 DISK_USAGE_TTL_MS = 60_000
@@ -151,6 +145,8 @@ class HostingService(ModuleService):
         frees_space = decoded_path.endswith(("/remove", "/bulk/delete"))
         if request.method == "POST" and decoded_path.startswith(_UPLOAD_PATHS) and not frees_space:
             await asyncio.to_thread(self._disk_quota.check, tenant, self.node.context.env.monotonic_ms())
+        from coopnode.web.admin import tenant_export
+
         try:
             async with (
                 aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar(), timeout=PROXY_TIMEOUT) as client,
@@ -171,6 +167,8 @@ class HostingService(ModuleService):
         if command == tenant_export.CLOSE_COMMAND:
             await supervisor.mark_moved(tenant.name)
             return see_other(f"{prefix}/")
+        from coopnode.node.archives import archive_encryption
+
         async with supervisor.export_tenant(
             tenant.name, archive_encryption.parse_code(command.partition(" ")[2])
         ) as file:
@@ -196,6 +194,8 @@ class HostingService(ModuleService):
 
 
 def _render_locked_page(request: web.Request, prefix: str, error_message: str) -> web.Response:
+    from coopnode.web.rendering import templates
+
     values = {"prefix": prefix, "error_message": error_message}
     return templates.render_standalone_page(request, "admin/locked.html", values, status=403 if error_message else 503)
 
@@ -222,6 +222,8 @@ class _TenantDiskQuota:
 
 def _build_upstream_headers(request: web.Request, tenant: HostedTenant) -> list[tuple[str, str]]:
     """Return the request headers to forward to a hosted seller's node. Host and Origin stay for CSRF checks."""
+    from coopnode.web.rendering import templates
+
     headers = filter_proxy_headers(request.headers, hdrs.COOKIE, hdrs.ACCEPT_ENCODING)
     headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))  # the tenant trusts this proxy only
     member_id = bytes.fromhex(tenant.member)

@@ -22,14 +22,10 @@ from pathlib import Path
 from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core import keystore
 from coopnode.core.supervision import TaskSupervisor, idle, waiting
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
 from coopnode.p2p.address_policy import LOCAL_HOST_VARIABLE, AddressKind, classify_url
-
-with lazy_imports():
-    from coopnode.node.archives import archive
 
 log = logging.getLogger(__name__)
 STARTING = "starting"
@@ -134,6 +130,8 @@ class TenantSupervisor:
         The node then runs here again until `mark_moved` is called. A node restored from the archive fetches later
         changes from its peers.
         """
+        from coopnode.node.archives import archive
+
         supervised = self._processes.get(name)
         if supervised is None:
             raise NodeError("This shop is currently closed.", status=503, code="closed")

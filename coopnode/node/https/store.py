@@ -15,12 +15,6 @@ import msgspec
 
 from coopnode.common.data_dir import DataDirectory, fsync_path, mkdir_durably, write_durably
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
-
-with lazy_imports():
-    from cryptography import x509
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ec
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +79,8 @@ class CertificateStore:
 
     def load_or_create_account_key(self) -> bytes:
         """Return the account key as PEM. A corrupt one is replaced, which starts a new account. Raises OSError."""
+        from cryptography.hazmat.primitives import serialization
+
         try:
             pem = self._account_key_path.read_bytes()
             serialization.load_pem_private_key(pem, None)
@@ -115,12 +111,17 @@ class CertificateStore:
 
 def generate_private_key() -> bytes:
     """Return a new P-256 key as PEM. Every ACME server supports this curve (RFC 8555, 6.2)."""
+    from cryptography.hazmat.primitives import serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+
     return ec.generate_private_key(ec.SECP256R1()).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
 
 
 def _load_certificate(path: Path) -> ServerCertificate:
+    from cryptography import x509
+
     leaf = x509.load_pem_x509_certificate(path.read_bytes())
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)  # TLS 1.2 or later
     context.options |= ssl.OP_NO_RENEGOTIATION

@@ -22,7 +22,6 @@ from coopnode.common.config import NodeConfig, is_private_host
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.schemas import Json, to_json
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobKind
@@ -30,10 +29,6 @@ from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, Add
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT, WebhookEvent
-
-with lazy_imports():
-    import aiosmtplib
-
 
 ALERT_JOB = JobKind("alert", Message("Notification"))
 """A reminder or warning that cannot be built. The scheduler keeps trying, so it needs no handler."""
@@ -115,6 +110,8 @@ class EmailChannel:
 
     async def send(self, notification: OutgoingNotification) -> None:
         """Send a notification. Raises NotificationDeliveryError."""
+        import aiosmtplib
+
         config, server = self._context.config, self._server
         if not config.smtp_server:
             raise NotificationDeliveryError(Message("No mail server is set up."))
@@ -228,6 +225,8 @@ def parse_smtp_server(config: NodeConfig) -> SmtpServer:
 
 def _describe_smtp_error(error: Exception) -> Message:
     """Say what to check. The server's reply is left out because it can contain a buyer's address."""
+    import aiosmtplib
+
     if isinstance(error, aiosmtplib.SMTPAuthenticationError):
         return Message("The mail server rejected the login. Check the username and password.")
     if isinstance(error, aiosmtplib.SMTPResponseException):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
@@ -22,9 +21,6 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.notifications import DeliveryChannel, decode_notification
 
-with lazy_imports():
-    from coopnode.node.notifications import orders, sign_in_links
-
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, *72 * [3_600])
 """About three days."""
 SELLER_POLL_MS = 500
@@ -34,6 +30,8 @@ MAX_SMTP_CONNECTIONS = 8
 
 def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | None:
     """Return what a job sends, or None if that no longer applies, as after an erasure or without consent."""
+    from coopnode.node.notifications import orders, sign_in_links
+
     with i18n.use_locale(context.config.language):
         if job.kind == SIGN_IN_EMAIL_JOB:
             return sign_in_links.build_email(tx, context, bytes.fromhex(job.key), url)
@@ -52,6 +50,8 @@ def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: 
 
 def prepare_email(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | JobResult:
     """Return a job's email, or its result if there is nothing to send now."""
+    from coopnode.node.notifications import orders
+
     if job.kind == DeliveryChannel.EMAIL and orders.is_waiting_for_sellers(tx, context, decode_notification(job)):
         return JobResult(next_ms=context.env.now_ms() + SELLER_POLL_MS, is_skipped=True)
     return build_notification(tx, context, job, url) or JobResult()

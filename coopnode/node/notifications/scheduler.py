@@ -10,12 +10,11 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from coopnode.common import i18n
 from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import Message, _, format_datetime
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import MAX_SET_ASIDE_PER_ORIGIN, set_aside
 from coopnode.core.supervision import contain_errors, idle
@@ -35,11 +34,6 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
-
-with lazy_imports():
-    from coopnode.governance import views
-    from coopnode.node.notifications import moderation, procedure, reconvene
-    from coopnode.sales.guests import emails
 
 if TYPE_CHECKING:
     from coopnode.governance.schemas import ProposalSchema
@@ -65,6 +59,8 @@ def get_due_reminders(
     """Return the unsent governance alerts, and the unsent reminders of polls that the member has not voted in."""
     if context.membership is None:
         return []
+    from coopnode.node.notifications import procedure, reconvene
+
     parts = {
         "reconvene": reconvene.build_notices(tx, context, url),
         **{
@@ -81,6 +77,8 @@ def get_due_reminders(
 
 
 def _iter_reminders(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
+    from coopnode.governance import views
+
     for poll in views.GovernanceView(tx, context).list_awaiting_ballot():
         yield from isolate(poll.id, _iter_reminder(context, poll, url))
 
@@ -148,6 +146,8 @@ def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> 
     state = context.require_membership().roster
     if kind == "name":
         return subject in get_name_warnings(tx, context)
+    from coopnode.node.notifications import procedure, reconvene
+
     if kind in reconvene.KINDS:
         return subject == state.block_id.hex()
     if kind == procedure.PROXY_VOTE:
@@ -165,13 +165,21 @@ VOTE_SOURCE = NotificationSource("votes", get_due_reminders, mark_reminder_sent,
 SECURITY_SOURCE = NotificationSource(
     "security", security.get_due_notices, security.mark_notice_sent, SECURITY_POLL_INTERVAL_S
 )
-# The lambdas defer the imports until the node has a way to send notifications.
-MODERATION_SOURCE = NotificationSource(
-    "moderation",
-    lambda *args: moderation.get_due_statements(*args),
-    lambda *args: moderation.mark_statement_sent(*args),
-    VOTES_POLL_INTERVAL_S,
-)
+
+
+def _get_due_statements(*args: Any) -> list[OutgoingNotification]:
+    from coopnode.node.notifications import moderation  # not before the node has a way to send notifications
+
+    return moderation.get_due_statements(*args)
+
+
+def _mark_statement_sent(*args: Any) -> None:
+    from coopnode.node.notifications import moderation
+
+    moderation.mark_statement_sent(*args)
+
+
+MODERATION_SOURCE = NotificationSource("moderation", _get_due_statements, _mark_statement_sent, VOTES_POLL_INTERVAL_S)
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
@@ -202,6 +210,8 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
 
 def _retry_emails(tx: Transaction) -> None:
     """End the backoff of waiting emails. The scheduler starts again when the mail settings change."""
+    from coopnode.sales.guests import emails
+
     for kind in (emails.EMAIL_JOB, emails.SIGN_IN_EMAIL_JOB, DeliveryChannel.EMAIL):
         tx.jobs.end_backoff(kind=kind)
 
@@ -220,6 +230,8 @@ async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: Notifi
             return list(isolate("all", iter_due(tx))), {job.key for job in failed}
 
     def queue(tx: Transaction, due: OutgoingNotification) -> None:
+        from coopnode.sales.guests import emails
+
         if channel is DeliveryChannel.WEBHOOK:
             publish_webhook(tx, context, due)
         else:

@@ -13,7 +13,6 @@ import msgspec
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import format_datetime
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus import state_proofs
 from coopnode.core.context import NodeContext
 from coopnode.governance.rpc_schemas import GetMinutes
@@ -28,11 +27,6 @@ from coopnode.protocol.treasury.journal import COST_COLLECTION, JOURNAL_COLLECTI
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import StorageError, Transaction
-
-with lazy_imports():
-    from coopnode.governance import minutes_document, operations
-    from coopnode.treasury import operations as treasury
-    from coopnode.treasury import rpc_schemas as treasury_schemas
 
 SCHEDULED_KEY = "scheduled_succession"
 """Key in `meta`: the successor's co-op ID and genesis bundle, and the invitation unless this member founded it."""
@@ -87,6 +81,8 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
 
 def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) -> Iterator[tuple[str, bytes]]:
     """Yield the path and contents of each file of the predecessor's archive."""
+    from coopnode.governance import minutes_document, operations
+
     genesis, last_slot = context.require_membership().genesis, context.require_membership().roster.slot
     minutes = operations.get_minutes(tx, context, GetMinutes())
     moved_at = format_datetime(context.env.now_ms())
@@ -94,6 +90,9 @@ def _export_records(tx: Transaction, context: NodeContext, successor_id: bytes) 
     yield "minutes.html", minutes_document.render_html(minutes, closing_note=note).encode()
     yield "minutes.json", msgspec.json.encode(minutes)
     for year in range(to_month(genesis.time_ms) // 100, to_month(context.env.now_ms()) // 100 + 1):
+        from coopnode.treasury import operations as treasury
+        from coopnode.treasury import rpc_schemas as treasury_schemas
+
         journal = treasury.export_journal(tx, context, treasury_schemas.ExportJournal(format="csv", period=str(year)))
         statements = treasury.export_statements(tx, context, treasury_schemas.ExportStatements(period=str(year)))
         yield f"treasury-journal-{year}.csv", journal.text.encode()

@@ -11,9 +11,8 @@ from collections.abc import Iterator
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.core.rpc import parse_member_id
-from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import CheckoutOrderView
@@ -34,16 +33,17 @@ from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.services.checkout import (
-    CheckoutService,
     build_destination,
     respond_with_transfer_file,
     to_seller_order,
 )
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import parse_location
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart API routes."""
+    node, cache, checkout = services.node, services.cache, services.checkout
 
     async def estimate_cart(request: web.Request) -> web.Response:
         """Return the estimated cost of a cart."""

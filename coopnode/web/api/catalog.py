@@ -18,7 +18,6 @@ from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.schemas import (
     MAX_LIMIT,
     MAX_OFFSET,
@@ -43,14 +42,8 @@ from coopnode.web.middleware.responses import matches_etag, prefers_type
 from coopnode.web.monitoring import peer_status
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.proofs import ProofService
-
-with lazy_imports():
-    from coopnode.catalog import testimonials
-    from coopnode.modules.rfqs import records as shopping_rfqs
-    from coopnode.modules.shopping import views as shopping_views
-    from coopnode.web.api import openapi
-    from coopnode.web.shop import json_ld
 
 __all__ = ["MAX_LIMIT", "MAX_OFFSET", "MAX_ROWS", "MAX_ROW_OFFSET"]
 
@@ -59,8 +52,9 @@ JsonLdConverter = Callable[[Json], Json]
 """Converts a payload to schema.org JSON-LD."""
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the catalog API routes."""
+    node, cache = services.node, services.cache
     proofs = ProofService(node)
 
     async def search_listings(request: web.Request) -> web.Response:
@@ -81,6 +75,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             extra["proof"] = b64encode(await proofs.get_offer_proof(member_id, sku)).decode()
 
         def to_json_ld(value: Json) -> Json:
+            from coopnode.web.shop import json_ld
+
             return json_ld.build_product([cast(ListingView, value)], get_site_url(node))
 
         return await respond(
@@ -130,12 +126,16 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            from coopnode.catalog import testimonials
+
             catalog.require_shown_member(member_id)
             published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
             return {
                 **catalog.get_member(member_id),
                 "testimonials": published,
             }
+
+        from coopnode.web.shop import json_ld
 
         return await respond(
             request,
@@ -163,6 +163,8 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
     async def get_openapi_document(_: web.Request) -> web.Response:
         """Return the OpenAPI document."""
+        from coopnode.web.api import openapi
+
         return web.Response(body=openapi.encode_openapi(coopnode.__version__), content_type="application/json")
 
     async def respond(
@@ -307,6 +309,9 @@ def get_rfq_page(
 
     Members can also post requests for help and offers of help. `help_last` sorts those to the end.
     """
+    from coopnode.modules.rfqs import records as shopping_rfqs
+    from coopnode.modules.shopping import views as shopping_views
+
     rfqs, now_ms = shopping_rfqs.list_rfqs(tx, node.context, catalog), node.context.env.now_ms()
     if help_last:
         rfqs.sort(key=lambda rfq: ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER).index(rfq.kind))

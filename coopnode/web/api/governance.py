@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 import msgspec
 from aiohttp import ETag, web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import ListingLookupRequest
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import ApiResponse, PaginationRequest
@@ -18,18 +18,19 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.governance import calendar
 from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.governance.schemas import CharterResponse, MinutesRequest, PolicyResponse
-from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DEFAULT_RULES
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
 from coopnode.web.api.catalog import msgpack_response, parse_listing_path, require_coop, respond_from_snapshot
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.middleware.responses import matches_etag
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.proofs import ProofService
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the governance API routes."""
+    node, cache = services.node, services.cache
     proofs = ProofService(node)
 
     async def respond(request: web.Request, build: Callable[[PublicGovernanceView], ApiResponse]) -> web.Response:

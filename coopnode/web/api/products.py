@@ -31,10 +31,9 @@ from coopnode.catalog.product_api_schemas import (
     ProductSearchRequest,
     SuggestionRequest,
 )
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
@@ -47,15 +46,14 @@ from coopnode.web.api.catalog import (
 )
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.services import listing_lookup
-
-with lazy_imports():
-    from coopnode.web.shop import json_ld
+from coopnode.web.services.container import WebServices
 
 INVALID_PRODUCT_ID = 2**64
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the product API routes."""
+    node, catalog_cache = services.node, services.cache
 
     @cache
     def get_search_service() -> SearchService:
@@ -129,6 +127,8 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         )
 
     def to_json_ld(value: Json) -> Json:
+        from coopnode.web.shop import json_ld
+
         return json_ld.build_product([offer["listing"] for offer in value["offers"]], get_site_url(node))
 
     yield from bind_operation(endpoints.PRODUCTS, search_products)

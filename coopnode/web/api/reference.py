@@ -15,18 +15,18 @@ from aiohttp import web
 from markupsafe import Markup
 
 from coopnode import __version__
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common.schemas import Json
-from coopnode.node.runtime import NodeRuntime
 from coopnode.web.api.openapi import SECURITY_SCHEME, build_openapi
 from coopnode.web.rendering import templates
+from coopnode.web.services.container import WebServices
 
 PATH = "/api-reference"
 _CONSTRAINTS = ("default", "minimum", "maximum", "maxLength", "maxItems")
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the route of the reference page."""
+    node, catalog_cache = services.node, services.cache
 
     async def show_reference(request: web.Request) -> web.Response:
         """Show all endpoints and schemas of the HTTP API."""

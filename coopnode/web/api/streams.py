@@ -18,7 +18,7 @@ import msgspec
 from aiohttp import hdrs, web
 
 from coopnode.catalog.change_feed import CatalogChangeEvent, CatalogChangeKind
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import ChangeStreamRequest, ListingExportRequest
 from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.common.errors import NodeError
@@ -32,6 +32,7 @@ from coopnode.web.api.catalog import require_coop
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.responses import RETRY_AFTER_S, accepts_gzip, require_acceptable
+from coopnode.web.services.container import WebServices
 
 log = logging.getLogger(__name__)
 _ENCODER = msgspec.json.Encoder()
@@ -78,8 +79,9 @@ def abort_on_error(request: web.Request) -> Iterator[None]:
             request.transport.abort()
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the streaming routes."""
+    node, cache = services.node, services.cache
     export_limiter, event_limiter, read_lock = (
         StreamLimiter(*EXPORT_LIMITS),
         StreamLimiter(*EVENT_STREAM_LIMITS),

@@ -25,7 +25,6 @@ from coopnode.common import i18n
 from coopnode.common.clients import current_client
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
 from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
@@ -35,9 +34,6 @@ from coopnode.web.request_bodies import (
     MAX_BODY_BYTES,
     close_uploads,
 )
-
-with lazy_imports():
-    from coopnode.web.rendering import templates
 
 log = logging.getLogger(__name__)
 MAX_HEADER_BYTES = 32 * 1024
@@ -201,6 +197,8 @@ def _get_route_pattern(request: web.Request) -> str:
 def error_response(request: web.Request, status: int, code: str, detail: Message | str) -> web.Response:
     """Return problem details (RFC 9457) for API requests, otherwise an error page."""
     if not is_api_request(request):
+        from coopnode.web.rendering import templates
+
         return templates.render_error_page(status, detail)
     body = {
         "type": f"urn:coopnode:problem:{code}",

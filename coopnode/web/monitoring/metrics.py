@@ -16,7 +16,6 @@ import msgspec
 import coopnode
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import _
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import TaskSupervisor
@@ -39,9 +38,6 @@ from coopnode.storage.tables.jobs import JobStatus
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.monitoring.readiness import ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-
-with lazy_imports():
-    from coopnode.governance import views
 
 
 class MetricsCollector:
@@ -202,6 +198,8 @@ def _get_liveness_series(report: LivenessReport, now_ms: int) -> Iterator[Metric
 
 
 def _read_database_metrics(tx: Transaction, context: NodeContext) -> DatabaseMetrics:
+    from coopnode.governance import views
+
     membership, (message_count, since_ms) = context.membership, tx.messages.get_backlog()
     governance = None if membership is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
     return DatabaseMetrics(

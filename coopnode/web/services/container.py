@@ -5,12 +5,11 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.node.runtime import NodeRuntime
 
-with lazy_imports():
+if TYPE_CHECKING:
     from coopnode.web.services import checkout as checkout_service
 
 T = TypeVar("T")
@@ -36,4 +35,6 @@ class WebServices:
     @cached_property
     def checkout(self) -> checkout_service.CheckoutService:
         """Prices carts and places guests' orders."""
+        from coopnode.web.services import checkout as checkout_service
+
         return checkout_service.CheckoutService(self.node, self.cache)

@@ -7,7 +7,6 @@ everyone, so it is cached until the next block is finalized.
 from __future__ import annotations
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.lazy_imports import lazy_imports
 from coopnode.core.consensus import state_proofs
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.node.runtime import NodeRuntime
@@ -16,9 +15,6 @@ from coopnode.protocol.governance import offer_proof
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.web.services import listing_lookup
-
-with lazy_imports():
-    from coopnode.catalog import testimonials
 
 MAX_CACHED_PROOFS = 100
 
@@ -57,6 +53,8 @@ class ProofService:
     async def get_testimonial_proof(self, member_id: bytes, key: str) -> bytes:
         """Return a published testimonial with proof that its signer is a member. Raises NotFoundError."""
         membership = await self.get_committed_membership()
+        from coopnode.catalog import testimonials
+
         testimonial = await self._node.read(
             testimonials.find_testimonial, self._node.context, member_id, key.lower().encode()
         )

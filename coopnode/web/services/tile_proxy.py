@@ -14,10 +14,10 @@ from yarl import URL
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.image_processing import resize_image
 from coopnode.node import map_servers
-from coopnode.node.runtime import NodeRuntime
 from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.rendering.maps import MAX_ZOOM, TILE_PX
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.image_proxy import create_image_response
 
 REFRESH_INTERVAL_MS = 30 * 86_400_000
@@ -32,8 +32,9 @@ _BLANK_TILE = '<svg xmlns="http://www.w3.org/2000/svg"/>'
 log = logging.getLogger(__name__)
 
 
-def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the tile route."""
+    node = services.node
     connections, limiter = asyncio.Semaphore(MAX_CONNECTIONS), ClientRateLimiter(MAX_FETCHES_PER_MINUTE)
     retry_at_ms = 0
 

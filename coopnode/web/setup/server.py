@@ -14,8 +14,8 @@ from coopnode.web.listener import PublicListener
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.connection_limits import create_limited_runner
 from coopnode.web.setup.wizard import SetupWizard
-from coopnode.web.shop.routes import create_static_routes
 from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController
+from coopnode.web.static_files import create_routes as create_static_routes
 
 
 def create_setup_app(builder: NodeBuilder, config: NodeConfig, on_installed: Callable[[], None]) -> web.Application:

@@ -8,7 +8,7 @@ from functools import cache
 from aiohttp import web
 
 from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
@@ -37,7 +37,8 @@ from coopnode.web.request_bodies import (
     parse_form,
     read_posted_form,
 )
-from coopnode.web.services.checkout import CheckoutService, wait_for_payment_links
+from coopnode.web.services.checkout import wait_for_payment_links
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.locations import LocationLookup, look_up_location
 from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
@@ -47,8 +48,9 @@ MAX_ALTERNATIVE_LOOKUPS = 5
 """Number of unavailable items for which alternative sellers are looked up."""
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart routes."""
+    node, catalog_cache, checkout = services.node, services.cache, services.checkout
 
     @cache
     def get_search_service() -> SearchService:

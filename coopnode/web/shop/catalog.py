@@ -22,13 +22,12 @@ from coopnode.catalog.models import (
     SearchQuery,
     SearchResults,
 )
-from coopnode.catalog.queries import CatalogCache, CatalogReader, get_category_tree
+from coopnode.catalog.queries import CatalogReader, get_category_tree
 from coopnode.catalog.search_service import SearchService
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
-from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.discounts.pricing import include_contract_offers
 from coopnode.storage import Transaction
@@ -41,6 +40,7 @@ from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import HOME_PAGE_KEY
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop.categories import list_result_categories, to_link
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
@@ -50,8 +50,9 @@ HOME_CATEGORIES, HOME_FEATURED, HOME_MEMBERS = 8, 8, 6
 """Number of items in each section of the home page."""
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the catalog page routes."""
+    node, catalog_cache = services.node, services.cache
 
     @cache
     def get_search_service() -> SearchService:

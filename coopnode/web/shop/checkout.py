@@ -56,6 +56,7 @@ from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop import checkout_form
 from coopnode.web.shop.account.saved_pages import get_checkout_defaults
@@ -294,8 +295,9 @@ class _CheckoutPage:
         return response
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, service: CheckoutService) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the checkout routes."""
+    node, cache, service = services.node, services.cache, services.checkout
     page = _CheckoutPage(node, cache, service)
 
     async def handle(request: web.Request) -> web.Response:

@@ -10,11 +10,9 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.moderation import reports
-from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.guests import email_consent
 from coopnode.sales.guests.email_consent import EmailLinkPurpose, EmailSubscription
 from coopnode.sales.orders import notifications as order_notifications
@@ -23,11 +21,13 @@ from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.web.hooks import find_subscription_page
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.cart import mark_no_store
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the links in emails."""
+    node, cache = services.node, services.cache
 
     def read_link(request: web.Request) -> tuple[EmailLinkPurpose, EmailSubscription]:
         purpose = EmailLinkPurpose(request.match_info["purpose"])

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
@@ -25,6 +25,7 @@ from coopnode.web.admin.auth import get_flash_message
 from coopnode.web.api import catalog, governance
 from coopnode.web.rendering.filters import render_message
 from coopnode.web.rendering.templates import get_visitor, has_permission, render_page
+from coopnode.web.services.container import WebServices
 
 POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
 LATEST_PROPOSALS = 3
@@ -40,8 +41,9 @@ def create_view(
     return PublicGovernanceView(tx, node.context, catalog, render_message, is_member=is_member)
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the governance page routes."""
+    node, cache = services.node, services.cache
 
     async def render(
         request: web.Request, template: str, build: Callable[[PublicGovernanceView], Json]

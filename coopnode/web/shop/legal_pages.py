@@ -6,12 +6,11 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import get_locale
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance.guide_markup import parse_markup
-from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.protocol.durations import DAY_S
 from coopnode.sales.cart.large_carts import CART_MAX_AGE_S
@@ -19,11 +18,13 @@ from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.legal.privacy import list_privacy_facts
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import ORDERS_COOKIE_MAX_AGE_S
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the legal pages and of invitation links."""
+    node, cache = services.node, services.cache
 
     async def show_legal_page(request: web.Request) -> web.StreamResponse:
         """Show a member's legal text: the current one, or with `version` the one that an order names."""

@@ -7,22 +7,23 @@ from functools import cache
 from aiohttp import web
 
 from coopnode.catalog import shipping_terms, testimonials
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
 from coopnode.web.rendering import maps
 from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.catalog import get_seller_showcase
 
 MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 12
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the member page routes."""
+    node, catalog_cache = services.node, services.cache
 
     @cache
     def get_search_service() -> SearchService:

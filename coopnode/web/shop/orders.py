@@ -15,14 +15,13 @@ from aiohttp import web
 
 from coopnode.accounts import audit
 from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind
@@ -45,6 +44,7 @@ from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services.checkout import AWAITING_SELLER, respond_with_transfer_file
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop import invoices
 from coopnode.web.shop.account.session import SIGN_IN_PATH, BuyerAuth
 from coopnode.web.shop.cart import mark_no_store, prepare_payment
@@ -68,8 +68,9 @@ BUYER_EVENT_KINDS = frozenset(
 )
 
 
-def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
+    node, catalog_cache = services.node, services.cache
     auth, buyer_auth = AdminAuth(node, catalog_cache), BuyerAuth(node, catalog_cache)
 
     @cache

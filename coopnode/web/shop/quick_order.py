@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError
@@ -24,6 +24,7 @@ from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.uploads import read_upload
 from coopnode.web.shop.cart import mark_no_store
@@ -33,8 +34,9 @@ MAX_UPLOAD_BYTES = 2 * 1024 * 1024
 _COMPRESSED_MAGIC = (b"PK", archives.GZIP_MAGIC, b"\xd0\xcf\x11\xe0")
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the quick order routes."""
+    node, cache = services.node, services.cache
     file_slot = asyncio.Semaphore(1)  # a spreadsheet is read by a process of its own
 
     async def show_form(request: web.Request) -> web.Response:

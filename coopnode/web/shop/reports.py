@@ -7,13 +7,12 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.moderation import reports
-from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form, read_form
@@ -21,6 +20,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
+from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
 from coopnode.web.shop.cart import mark_no_store
 
@@ -29,8 +29,9 @@ MAX_REPORTS_PER_HOUR = 200
 """For the whole site. It is not a setting, because a site that takes no guest orders must still take reports."""
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the report routes."""
+    node, cache = services.node, services.cache
     exceeded = Message("Too many requests in the last hour. Try again later.")
     quota = GuestQuota(
         node, lambda tx, since_ms: tx.listing_reports.count_since(since_ms), exceeded, node_limit=MAX_REPORTS_PER_HOUR

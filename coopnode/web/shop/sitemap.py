@@ -12,14 +12,14 @@ from xml.sax.saxutils import escape
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import get_site_url, require_coop
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.categories import get_category_path
 from coopnode.web.shop.json_ld import get_listing_url
 
@@ -31,8 +31,9 @@ _SITEMAP_NAMESPACE = 'xmlns="http://www.sitemaps.org/schemas/sitemap/0.9"'
 STATIC_PAGES = ("/", "/members", "/about", "/votes", "/policy", "/minutes")
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the sitemap routes."""
+    node, cache = services.node, services.cache
 
     async def get_robots_txt(_: web.Request) -> web.Response:
         """Return robots.txt."""

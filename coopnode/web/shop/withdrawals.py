@@ -13,12 +13,11 @@ from typing import Any
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.schemas import Json
-from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.transitions import OrderSide
@@ -36,6 +35,7 @@ from coopnode.web.rendering.templates import CART_PATH, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import BuyerAuth
 
 PATH = f"{CART_PATH}/withdraw"
@@ -43,8 +43,9 @@ PATH = f"{CART_PATH}/withdraw"
 MAX_LOOKUPS_PER_MINUTE = 6
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the withdrawal function."""
+    node, cache = services.node, services.cache
     limiter, buyer_auth = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE), BuyerAuth(node, cache)
 
     async def redirect(_request: web.Request) -> web.Response:

@@ -15,6 +15,7 @@ from importlib import resources
 from aiohttp import web
 
 import coopnode
+from coopnode.web.services.container import WebServices
 
 ENTRY_MODULE = "page"
 """The module that imports all others."""
@@ -22,7 +23,7 @@ _IMPORT = re.compile(r'^import \{[^}]*\} from "\./([a-z0-9_]+)\.mjs";\n', re.M)
 _EXPORT = re.compile(r"^export (?=(?:async )?function|class|const|let)", re.M)
 
 
-def create_routes() -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the route of the page on which buyers verify offers. The page is identical on every node."""
     return [web.get("/verify", _serve_page)]
 

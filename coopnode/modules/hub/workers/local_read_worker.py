@@ -15,7 +15,6 @@ from typing import Any
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common import config as config_module
 from coopnode.common import logging as logging_module
 from coopnode.common.data_dir import DataDirectory
@@ -32,6 +31,7 @@ from coopnode.web.middleware import responses
 from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
 from coopnode.web.middleware.responses import Handler
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages
 
 log = logging.getLogger(__name__)
@@ -69,13 +69,13 @@ def create_app(node: NodeRuntime) -> web.Application:
             response.headers[ipc.AGES_HEADER] = ",".join(map(str, ages_s))
         return response
 
-    cache = CatalogCache()
+    services = WebServices(node)
     app = web.Application(middlewares=[responses.locale_middleware, responses.error_middleware, add_cache_headers])
     app.router.add_routes(
         [
-            *catalog.create_routes(node, cache),
-            *products.create_routes(node, cache),
-            *catalog_pages.create_routes(node, cache),
+            *catalog.create_routes(services),
+            *products.create_routes(services),
+            *catalog_pages.create_routes(services),
         ]
     )
     return app

@@ -20,7 +20,6 @@ from typing import Any, TypeVar, cast
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Middleware
 
-from coopnode.catalog.queries import CatalogCache
 from coopnode.catalog.search.change_poller import ChangePoller, StreamChange
 from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common.config import NodeConfig
@@ -46,6 +45,7 @@ from coopnode.web.middleware.fair_queue import (
     release_slot_on_prepare,
 )
 from coopnode.web.middleware.responses import Handler
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages
 from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S
 
@@ -144,7 +144,7 @@ class RemoteWorker:
 
 def create_app(worker: RemoteWorker) -> web.Application:
     """Create the worker's application, which serves the same URLs as the node."""
-    node, cache = worker.node, CatalogCache()
+    node, services = worker.node, WebServices(worker.node)
 
     async def healthz(_: web.Request) -> web.Response:
         """Liveness probe."""
@@ -175,9 +175,9 @@ def create_app(worker: RemoteWorker) -> web.Application:
     app.cleanup_ctx.append(worker.proxy.client_context)
     app.router.add_routes(
         [
-            *catalog.create_routes(node, cache),
-            *products.create_routes(node, cache),
-            *catalog_pages.create_routes(node, cache),
+            *catalog.create_routes(services),
+            *products.create_routes(services),
+            *catalog_pages.create_routes(services),
         ]
     )
     for path, probe in zip(HEALTH_PATHS, (healthz, readyz), strict=True):

@@ -35,6 +35,7 @@ from coopnode.web.api.endpoints import JSON
 from coopnode.web.api.routing import Handler, parse_json_body, parse_query
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
+from coopnode.web.services.container import WebServices
 
 LAST_USED_INTERVAL_MS = 60_000
 
@@ -50,8 +51,9 @@ class _ParsedRequest:
     fingerprint: idempotency.RequestFingerprint | None
 
 
-def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the admin API."""
+    node = services.node
     get_limiter = cache(ClientRateLimiter)  # the setting can change while the node runs
     for endpoint in ADMIN_ENDPOINTS:
         yield web.route(endpoint.method, endpoint.path, _create_handler(node, endpoint, get_limiter))

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache
-from coopnode.node.runtime import NodeRuntime
+from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account import order_pages, saved_pages, settings_pages, sign_in_pages
 from coopnode.web.shop.account.session import BuyerAuth
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes under `/account`."""
+    node, cache = services.node, services.cache
     auth = BuyerAuth(node, cache)
     yield from sign_in_pages.create_routes(auth)
     yield from order_pages.create_routes(auth)

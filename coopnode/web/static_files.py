@@ -1,4 +1,4 @@
-"""Routes of all web pages, plus static files and language selection."""
+"""Static files, themes and language selection."""
 
 from __future__ import annotations
 
@@ -7,29 +7,12 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
-from coopnode.node.runtime import NodeRuntime
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import colors
 from coopnode.web.rendering.headers import LANGUAGE_COOKIE
 from coopnode.web.rendering.templates import read_static_file
-from coopnode.web.services.checkout import CheckoutService
-from coopnode.web.shop import (
-    cart,
-    catalog,
-    email_links,
-    governance,
-    legal_pages,
-    members,
-    orders,
-    quick_order,
-    reports,
-    withdrawals,
-)
-from coopnode.web.shop import checkout as checkout_page
-from coopnode.web.shop.account import routes as account_routes
 
 STATIC_FILES = {
     "style.css": "text/css",
@@ -49,24 +32,7 @@ _THEME_COLORS = re.compile("[0-9a-f]{6}(-[0-9a-f]{6})?")
 YEAR_S = 365 * 86_400
 
 
-def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
-    """Return the routes of all web pages."""
-    yield from catalog.create_routes(node, cache)
-    yield from quick_order.create_routes(node, cache)
-    yield from cart.create_routes(node, cache, checkout)
-    yield from checkout_page.create_routes(node, cache, checkout)
-    yield from orders.create_routes(node, cache)
-    yield from withdrawals.create_routes(node, cache)
-    yield from account_routes.create_routes(node, cache)
-    yield from email_links.create_routes(node, cache)
-    yield from reports.create_routes(node, cache)
-    yield from members.create_routes(node, cache)
-    yield from governance.create_routes(node, cache)
-    yield from legal_pages.create_routes(node, cache)
-    yield from create_static_routes()
-
-
-def create_static_routes() -> Iterator[web.RouteDef]:
+def create_routes(services: object = None) -> Iterator[web.RouteDef]:
     """Return the routes that every page needs and that need no node."""
     yield web.get("/language/{language}", set_language)
     yield web.get("/theme/{color}.css", _serve_theme_css)
