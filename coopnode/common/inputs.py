@@ -54,7 +54,7 @@ def iter_input_fields(request_type: type[Struct]) -> Iterator[InputField]:
         hint, *notes = get_args(field.type) if get_origin(field.type) is Annotated else [field.type]
         if get_origin(hint) in (Union, UnionType):
             hint = next(member for member in get_args(hint) if member is not NoneType)
-        is_repeated = get_origin(hint) in (list, tuple)
+        is_repeated = get_origin(hint) in (list, tuple, Sequence)
         value_type = get_args(hint)[0] if is_repeated else hint
         parameter = next((note for note in notes if isinstance(note, Argument | Option)), None)
         default = None if field.default is NODEFAULT else field.default

@@ -22,7 +22,6 @@ _SENSITIVE_DESCRIPTIONS = {
     "order.submit_action": Message("Sent a payment link to a customer"),
     "vote.propose": Message("Proposed a payment or a change of a member's key"),
     "tenant_export.request_export": Message("Requested an export of the shop and its keys"),
-    "tenants.manage_tenant": Message("Managed a hosted shop or created a login link for it"),
     "tenant_export.close_tenant": Message("Closed the hosted shop"),
 }
 """For actions that are not registered operations, and operations that only some arguments make sensitive."""

@@ -48,9 +48,10 @@ MESSAGE_SOURCES = tuple(
     )
 )
 """Packages with messages that can appear on a web page or in an email."""
-KEYWORDS = {
+KEYWORDS: dict[str, tuple[int, ...] | None] = {
     "_": None,
     "Message": None,
+    "flash": (2,),
     "gettext": None,
     "make_phrase": None,
     "translate_html": None,
@@ -158,7 +159,7 @@ def _extract_error_messages(expression: ast.expr) -> Iterator[str]:
 
 
 def _extract_from_file(
-    path: Path, method: str, keywords: Mapping[str, tuple[int, int] | None]
+    path: Path, method: str, keywords: Mapping[str, tuple[int, ...] | None]
 ) -> Iterator[tuple[MessageId, str]]:
     options = {"trim_blocks": "true", "lstrip_blocks": "true"}
     with path.open("rb") as file:

@@ -11,7 +11,7 @@ from datetime import date
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import format_calendar_date, translate_message
+from coopnode.common.i18n import format_calendar_date
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.bank.csv_columns import FIELD_LABELS
@@ -30,7 +30,9 @@ from coopnode.modules.bank.rpc_schemas import (
     TransactionStatus,
 )
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware.redirects import see_other
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.rendering.flash import flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     read_posted_form,
@@ -39,24 +41,21 @@ from coopnode.web.request_bodies import (
 PATH = "/admin/bank"
 _MAX_FORM_BYTES = 2 * MAX_FILE_BYTES
 """Leaves room for a file in Base64."""
-_DEFAULT_CONTEXT: Json = {"error_message": "", "report": None, "content": "", "layout_error": None, "form": {}}
+_DEFAULT_CONTEXT: Json = {"report": None, "content": "", "layout_error": None}
+_BANK_REOPEN = flash("bank_reopen", "Undone. The transaction is back in review.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the bank statement routes."""
 
-    async def show_transactions(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show the upload form and a `page` of the transactions with a `status`."""
-        return await render(request, {})
-
-    async def render(request: web.Request, values: Json) -> web.StreamResponse:
         status = next(
             (status for status in TransactionStatus if status == request.query.get("status")), TransactionStatus.REVIEW
         )
         page = int(text) if re.fullmatch("[1-9][0-9]{0,5}", text := request.query.get("page", "")) else 1
         listed = await admin.execute(request, ListBankTransactions(status, (page - 1) * PAGE_SIZE))
-        context = _DEFAULT_CONTEXT | values
-        context |= {
+        return _DEFAULT_CONTEXT | {
             "listed": listed,
             "selected": status.value,
             "page": page,
@@ -64,16 +63,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "fields": FIELD_LABELS,
             "format_day": lambda text: format_calendar_date(date.fromisoformat(text)),
         }
-        return await admin.render_page(
-            request, "admin/bank.html", lambda *_: context, status=400 if context["error_message"] else 200
-        )
 
     async def import_statement(request: web.Request, form: Form) -> web.StreamResponse:
         """Import an uploaded statement, or ask how to read it.
 
         The follow-up form carries the file as `content`, so nothing is stored before the import succeeds.
         """
-        values: Json = {"form": form}
+        values: Json = {}
         data = b""
         try:
             data = await _read_upload(request, form)
@@ -84,43 +80,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 report.add(await admin.execute(request, RecordBankTransactions()))
             values["report"] = report
         except NodeError as error:
-            values["error_message"] = translate_message(error)
+            values["errors"] = FormErrors.of(error)
             values["layout_error"] = error if isinstance(error, CsvLayoutError) else None
             if values["layout_error"] or error.code == UNBALANCED_STATEMENT:
                 values["content"] = b64encode(data).decode()
-        return await render(request, values)
-
-    async def decide(request: web.Request, form: Form) -> web.StreamResponse:
-        """Assign, ignore or reopen a transaction."""
-        transaction, expected = form.get("transaction", ""), form.get("expected_minor", "")
-        decisions: dict[str, AssignBankTransaction | IgnoreBankTransaction | ReopenBankTransaction] = {
-            "ignore": IgnoreBankTransaction(transaction),
-            "reopen": ReopenBankTransaction(transaction),
-            "assign": AssignBankTransaction(
-                transaction,
-                form.get("order", ""),
-                form.get("amount", ""),
-                int(expected) if re.fullmatch("-?[0-9]{1,16}", expected) else None,
-            ),
-        }
-        try:
-            await admin.execute(request, decisions[request.match_info["decision"]])
-        except NodeError as error:
-            return await render(request, {"error_message": translate_message(error)})
-        return see_other(PATH, done=f"bank_{request.match_info['decision']}")
+        return await page.render(request, form, **values)
 
     async def download_transfers(request: web.Request, _: Form) -> web.StreamResponse:
         """Download a SEPA credit transfer file for all unpaid purchases."""
-        try:
-            transfers = await admin.execute(request, ExportTransfers([]))
-        except NodeError as error:
-            return await render(request, {"error_message": translate_message(error)})
+        transfers = await admin.execute(request, ExportTransfers([]))
         return download_response(transfers.xml, "transfers.xml", "application/xml")
 
-    yield admin.form_route(f"{PATH}/transfers", download_transfers, Permission.PAYMENTS_WRITE)
-    yield admin.page_route(PATH, show_transactions, ListBankTransactions)
+    page = AdminPage(admin, PATH, "admin/bank.html", load)
+    yield page.route(ListBankTransactions)
+    yield page.action("/assign", AssignBankTransaction, flash("bank_assign", "Recorded on the order."), refill=False)
+    yield page.action("/ignore", IgnoreBankTransaction, flash("bank_ignore", "Transaction ignored."), refill=False)
+    yield page.action("/reopen", ReopenBankTransaction, _BANK_REOPEN, refill=False)
+    yield page.form("/transfers", download_transfers, ExportTransfers)
     yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
-    yield admin.form_route(PATH + "/{decision:assign|ignore|reopen}", decide, Permission.PAYMENTS_WRITE)
 
 
 async def _read_upload(request: web.Request, form: Form) -> bytes:

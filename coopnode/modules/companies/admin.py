@@ -7,16 +7,11 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.modules.companies.rpc_schemas import CloseCompany
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware.redirects import see_other
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.pages import operation_route
+from coopnode.web.rendering.flash import SAVED
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return its route."""
-
-    async def close_company(request: web.Request, form: Form) -> web.StreamResponse:
-        """Delete the company account with the ID `company`."""
-        await admin.execute(request, CloseCompany(form.get("company", "")))
-        return see_other("/admin/guests", done="saved")
-
-    yield admin.form_route("/admin/guests/close-company", close_company, CloseCompany)
+    yield operation_route(admin, "/admin/guests/close-company", CloseCompany, "/admin/guests", SAVED)

@@ -9,55 +9,49 @@ from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _, translate_message
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import _
 from coopnode.common.permissions import Permission
 from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, GetFeedWebhook, ListFeeds, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 FEEDS_PATH = "/admin/feeds"
 RUNS_SHOWN = 30
 _NAME_PATTERN = "{name:[a-z0-9-]+}"
 _FIELDS = ("name", "source", "kind", "missing_policy")
+_FEED_STARTED = flash("feed_started", "Import started. Reload this page to see the result.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for managing inventory feeds."""
     node = admin.node
 
-    async def list_feeds(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """List the inventory feeds, with a form to add one."""
-        return await render_list(request, {}, "")
-
-    async def render_list(
-        request: web.Request, form: Form, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
         result = await admin.execute(request, ListFeeds())
-        values = {
+        return {
             "feeds": result.feeds,
+            "form": {},  # it can hold a secret
             "form_values": {name: form.get(name, "") for name in _FIELDS},
-            "error_message": error_message,
             "kinds": get_source_labels(),
             "missing_policies": get_missing_policy_labels(),
         }
-        return await admin.render_page(request, "admin/feeds.html", lambda *_: values, status=status)
 
     async def add_feed(request: web.Request, form: Form) -> web.StreamResponse:
         """Add an inventory feed and start its first run."""
         name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
-        try:
-            # The browser may be remote, so it must not gain access to this machine's files or local network.
-            await admin.execute(
-                request, AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
-            )
-        except NodeError as error:
-            return await render_list(request, form, translate_message(error), 400)
+        # The browser may be remote, so it must not gain access to this machine's files or local network.
+        await admin.execute(
+            request, AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+        )
         get_scheduler(node).wake(name, FeedTrigger.MANUAL)
-        return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
+        return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
 
     async def show_feed(request: web.Request) -> web.StreamResponse:
         """Show an inventory feed and the log of its runs."""
@@ -79,18 +73,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_feed(request, await get_scheduler(node).run(name, FeedTrigger.MANUAL, dry_run=True))
         if action in ("run", "accept"):
             get_scheduler(node).wake(name, FeedTrigger.MANUAL, accept=action == "accept")
-            return see_other(f"{FEEDS_PATH}/{name}", done="feed_started")
+            return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
         if action in ("pause", "resume"):
             await admin.execute(request, PauseFeed(name, paused=action == "pause"))
             get_scheduler(node).wake()
             return see_other(f"{FEEDS_PATH}/{name}")
         if action == "remove":
             await admin.execute(request, RemoveFeed(name))
-            return see_other(FEEDS_PATH, done="feed_removed")
+            return see_other(FEEDS_PATH, done=flash("feed_removed", "Feed removed. Its products were kept."))
         raise InvalidInputError("Unknown form action.")
 
-    yield admin.page_route(FEEDS_PATH, list_feeds, ListFeeds)
-    yield admin.form_route(FEEDS_PATH, add_feed, AddFeed)
+    page = AdminPage(admin, FEEDS_PATH, "admin/feeds.html", load)
+    yield page.route(ListFeeds)
+    yield page.form("", add_feed, AddFeed)
     yield admin.page_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", show_feed, GetFeedLog)
     yield admin.form_route(f"{FEEDS_PATH}/{_NAME_PATTERN}", handle_feed_action, Permission.PRODUCTS_WRITE)
 

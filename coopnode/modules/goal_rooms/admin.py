@@ -36,24 +36,23 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import REMOVED, SAVED, flash
 from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/rooms"
+_GUEST_ERASED = flash("guest_erased", "The guest's data has been deleted.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the goal room routes."""
     node = admin.node
 
-    async def list_rooms(request: web.Request) -> web.StreamResponse:
+    async def load_list(request: web.Request, form: Form) -> PageValues:
         """List goal rooms with their pending actions and updates. `invite` preselects an invitee for a new room."""
-        return await render_list(request, request.query, "")
-
-    async def render_list(
-        request: web.Request, form: Form, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
-        guest_key = _get_requested_link(admin, request)
+        form, guest_key = form or request.query, _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             guests = room_guests.list_guests(tx, node.context, ListRoomGuests()).guests
@@ -62,14 +61,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "submitted": form,
                 "selected_ids": forms.parse_invitees(form),
                 "member_choices": forms.list_member_choices(catalog, node.context.member_id.hex()),
-                "error_message": error_message,
                 "templates": [(name, translate_message(template.label)) for name, template in TEMPLATES.items()],
                 "calendar_path": calendar.get_calendar_path(tx, node.context),
                 "guests": guests,
                 "shown_guest": find_guest_link(tx, guests, guest_key),
             }
 
-        return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
+        return build
 
     def find_guest_link(tx: Transaction, guests: Iterable[HostedGuest], guest_key: str) -> GuestLink | None:
         """Return a goal room guest's name and private link, or None. `guest_key` is "<room ID>-<guest ID>"."""
@@ -86,23 +84,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
         title, goal = forms.parse_new_room(form)
         fields = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
-        try:
-            if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
-                raise InvalidInputError("Specify either a member or a guest.")
-            result = await admin.execute(
-                request,
-                CreateRoom(
-                    title,
-                    forms.parse_invitees(form),
-                    goal,
-                    template=fields["template"],
-                    buyer=fields["buyer"],
-                    prospect=fields["prospect"],
-                    email=fields["email"],
-                ),
-            )
-        except NodeError as error:
-            return await render_list(request, form, translate_message(error), 400)
+        if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
+            raise InvalidInputError("Specify either a member or a guest.")
+        result = await admin.execute(
+            request,
+            CreateRoom(
+                title,
+                forms.parse_invitees(form),
+                goal,
+                template=fields["template"],
+                buyer=fields["buyer"],
+                prospect=fields["prospect"],
+                email=fields["email"],
+            ),
+        )
         return forms.redirect_to_result(f"{PATH}/{result.room}", "overview", result)
 
     async def show_room(request: web.Request) -> web.StreamResponse:
@@ -119,7 +114,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values = forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form)
-            return {**values, "error_message": error_message}
+            return {**values, "errors": FormErrors.of(error_message)}
 
         return await admin.render_page(request, "goal_room/layout.html", build, status=status)
 
@@ -147,22 +142,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         file = GetRoomFile(request.match_info["room"], request.match_info["file"])
         return await node.read(forms.file_response, node.context, file)
 
-    async def reset_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
-        """Replace the private link of the goal room guest named in `guest`, and show the new one."""
-        try:
-            result = await admin.execute(request, ResetGuestLink(request.match_info["room"], form.get("guest", "")))
-        except NodeError as error:
-            return await render_list(request, {}, translate_message(error), 400)
-        return see_other(f"{PATH}?link={result.room}-{result.seat}#link")
-
-    async def erase_guest(request: web.Request, form: Form) -> web.StreamResponse:
-        """Erase the guest named in `guest`."""
-        try:
-            await admin.execute(request, EraseRoomGuest(request.match_info["room"], form.get("guest", "")))
-        except NodeError as error:
-            return await render_list(request, {}, translate_message(error), 400)
-        return see_other(PATH, done="guest_erased")
-
     async def export_room(request: web.Request) -> web.StreamResponse:
         """Download a goal room's contents as JSON."""
         return await node.read(forms.export_response, node.context, request.match_info["room"])
@@ -183,22 +162,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.execute(request, RemoveRoom(request.match_info["room"]))
         except NodeError as error:
             return await render_room(request, {}, translate_message(error), 400)
-        return see_other(PATH, done="gone")
+        return see_other(PATH, done=REMOVED)
 
     async def publish_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a buyer's testimonial."""
         await admin.execute(request, PublishTestimonial(form.get("key", "")))
-        return see_other("/admin/profile", done="saved")
+        return see_other("/admin/profile", done=SAVED)
 
     async def hide_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
         """Unpublish a testimonial."""
         await admin.execute(request, HideTestimonial(form.get("key", "")))
-        return see_other("/admin/profile", done="gone")
+        return see_other("/admin/profile", done=REMOVED)
 
     yield admin.form_route("/admin/testimonials", publish_testimonial, PublishTestimonial)
     yield admin.form_route("/admin/testimonials/hide", hide_testimonial, HideTestimonial)
-    yield admin.page_route(PATH, list_rooms, ListRoomGuests)
-    yield admin.form_route(PATH, create_room, CreateRoom)
+    overview = AdminPage(admin, PATH, "admin/goal_rooms.html", load_list)
+    yield overview.route(ListRooms)
+    yield overview.form("", create_room, CreateRoom)
+    link_url = PATH + "?link={result.room}-{result.seat}#link"
+    yield overview.action("/{room}/link", ResetGuestLink, to=link_url, refill=False)
+    yield overview.action("/{room}/erase-guest", EraseRoomGuest, _GUEST_ERASED, refill=False)
     yield admin.form_route("/admin/calendar", reset_calendar_url, GetCalendarUrl)
     yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
@@ -206,8 +189,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{PATH}/{{room}}", post_action, Permission.PURCHASING_WRITE)
     yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, AttachRoomFile)
     yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, GetRoomFile)
-    yield admin.form_route(f"{PATH}/{{room}}/link", reset_guest_link, ResetGuestLink)
-    yield admin.form_route(f"{PATH}/{{room}}/erase-guest", erase_guest, EraseRoomGuest)
     yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, RemoveRoom)
 
 

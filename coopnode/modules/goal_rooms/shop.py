@@ -28,6 +28,7 @@ from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
 from coopnode.web import hooks
 from coopnode.web.admin.auth import AdminAuth, Form, read_form
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api.catalog import get_site_url
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
@@ -65,7 +66,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "member_choices": forms.list_member_choices(catalog),
                 "is_open": node.context.config.guest_checkouts_per_hour > 0,
                 "can_send_email": can_send_email(node),
-                "error_message": error_message,
+                "errors": FormErrors.of(error_message),
             }
 
         return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
@@ -116,7 +117,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             return {
                 **values,
                 "done": "",
-                "error_message": error_message,
+                "errors": FormErrors.of(error_message),
                 "qr_code": qr_code,
                 "email": guest.email,
                 "email_consent": tx.email_subscriptions.get_consent(subscription_id).name,

@@ -9,10 +9,8 @@ from aiohttp import web
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
-from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
-from coopnode.common.rpc import RpcRequest
+from coopnode.common.rpc import RequestT
 from coopnode.common.schemas import Json
 from coopnode.modules.group_buys.rpc_schemas import (
     CancelGroupBuy,
@@ -20,7 +18,6 @@ from coopnode.modules.group_buys.rpc_schemas import (
     CreateGroupBuy,
     GetGroupBuy,
     GroupBuyProductDraft,
-    GroupBuyView,
     JoinGroupBuy,
     LeaveGroupBuy,
     ListGroupBuys,
@@ -28,11 +25,18 @@ from coopnode.modules.group_buys.rpc_schemas import (
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form, read_integer
+from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 PATH = "/admin/group-buys"
 SEARCH_RESULTS = 24
-_MAX_DIGITS = 7
+_GROUP_BUY_JOINED = flash(
+    "group_buy_joined", "You joined the group buy. You will be notified when the order is placed."
+)
+_GROUP_BUY_CLOSED = flash("group_buy_closed", "Group buy closed.")
+_GROUP_BUY_CREATED = flash("group_buy_created", "Published to all members.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -52,25 +56,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/group_buys.html", build)
 
-    async def show_group_buy(request: web.Request) -> web.StreamResponse:
+    async def load_group_buy(request: web.Request, form: Form) -> PageValues:
         """Show the products and shares of `group_buy`."""
-        return await render_group_buy(request, {"group_buy": request.query.get("group_buy", "")}, "")
+        view = await admin.execute(request, GetGroupBuy((form or request.query).get("group_buy", "")))
+        return {"group_buy": view}
 
-    async def render_group_buy(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        view = await admin.execute(request, GetGroupBuy(form.get("group_buy", "")))
-        values = {"group_buy": view, "form": form, "error_message": error_message}
-        return await admin.render_page(
-            request, "admin/group_buy.html", lambda *_: values, status=400 if error_message else 200
-        )
-
-    async def show_new(request: web.Request) -> web.StreamResponse:
+    async def load_new(request: web.Request, form: Form) -> PageValues:
         """Show the form for a group buy from `member`, with the product `sku` selected."""
-        form = {"member": request.query.get("member", ""), f"selected:{request.query.get('sku', '')}": "1"}
-        return await render_new(request, form, "")
+        form = form or {"member": request.query.get("member", ""), f"selected:{request.query.get('sku', '')}": "1"}
 
-    async def render_new(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            values = {"form": form, "error_message": error_message, "listings": []}
+            values: Json = {"form": form, "listings": []}
             if (name := list_sellers(catalog).get(form.get("member", ""))) is None:
                 return values | {"seller_name": ""}
             seller = bytes.fromhex(form["member"])
@@ -82,78 +78,48 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             listings = [row for sku in skus if (row := catalog.get_listing(seller, sku)) and row["price"]]
             return values | {"seller_name": name, "listings": listings}
 
-        return await admin.render_page(request, "admin/group_buy_new.html", build, status=400 if error_message else 200)
+        return build
 
     async def create_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
         """Start a group buy, or search for more products while keeping the selected ones."""
         if "search" in form:
-            return await render_new(request, form, "")
-        try:
-            created = await admin.execute(request, _parse_form(form))
-        except NodeError as error:
-            return await render_new(request, form, translate_message(error))
-        return see_other(f"{PATH}/view", group_buy=created.group_buy.key, done="group_buy_created")
+            return await editor.render(request, form)
+        created = await admin.execute(request, _parse_form(form))
+        return see_other(f"{PATH}/view", group_buy=created.group_buy.key, done=_GROUP_BUY_CREATED)
 
-    def action_route(action: str, parse: Callable[[str, Form], RpcRequest[GroupBuyView]], flash: str) -> web.RouteDef:
+    def action_route(
+        action: str, request_type: type[RequestT], done: str, parse: Callable[[Form], RequestT] | None = None
+    ) -> web.RouteDef:
         """Return the POST route for an action on a group buy, which the form names in its `group_buy` field."""
-
-        async def handle(request: web.Request, form: Form) -> web.StreamResponse:
-            try:
-                view = await admin.execute(request, parse(form.get("group_buy", ""), form))
-            except NodeError as error:
-                return await render_group_buy(request, form, translate_message(error))
-            return see_other(f"{PATH}/view", group_buy=view.key, done=flash)
-
-        return admin.form_route(f"{PATH}/{action}", handle, Permission.PURCHASING_WRITE)
+        handler = create_handler(admin, request_type, PATH + "/view?group_buy={result.key}", done, parse)
+        return admin.form_route(f"{PATH}/{action}", page.catch(handler), request_type)
 
     yield admin.page_route(PATH, list_group_buys, ListGroupBuys)
-    yield admin.page_route(f"{PATH}/view", show_group_buy, GetGroupBuy)
-    yield admin.page_route(f"{PATH}/new", show_new, Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, create_group_buy, CreateGroupBuy)
-    yield action_route("join", _parse_share, "group_buy_joined")
-    yield action_route("leave", lambda key, _: LeaveGroupBuy(key), "group_buy_left")
-    yield action_route("close", lambda key, _: CloseGroupBuy(key), "group_buy_closed")
-    yield action_route("cancel", lambda key, _: CancelGroupBuy(key), "group_buy_closed")
+    page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
+    yield page.route(GetGroupBuy)
+    editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new)
+    yield editor.route(Permission.PURCHASING_READ)
+    yield admin.form_route(PATH, editor.catch(create_group_buy), CreateGroupBuy)
+    yield action_route("join", JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)
+    yield action_route("leave", LeaveGroupBuy, flash("group_buy_left", "You left the group buy."))
+    yield action_route("close", CloseGroupBuy, _GROUP_BUY_CLOSED)
+    yield action_route("cancel", CancelGroupBuy, _GROUP_BUY_CLOSED)
 
 
 def _list_skus(form: Form, field: str) -> list[str]:
     return [sku for name in form if name.startswith(f"{field}:") and (sku := name.partition(":")[2])]
 
 
-def _parse_share(key: str, form: Form) -> JoinGroupBuy:
-    return JoinGroupBuy(key, {sku: _parse_int(form, f"pieces:{sku}", 0) for sku in _list_skus(form, "pieces")})
+def _parse_share(form: Form) -> JoinGroupBuy:
+    return JoinGroupBuy(
+        form.get("group_buy", ""), {sku: read_integer(form, f"pieces:{sku}") or 0 for sku in _list_skus(form, "pieces")}
+    )
 
 
 def _parse_form(form: Form) -> CreateGroupBuy:
     """Parse the form for a new group buy. Raises InvalidInputError."""
-    products = tuple(
-        GroupBuyProductDraft(
-            sku=sku,
-            title=form.get(f"title:{sku}", ""),
-            pieces_per_unit=_parse_int(form, f"pieces_per_unit:{sku}", 1),
-            min_quantity=_parse_int(form, f"min_quantity:{sku}", 1),
-            max_pieces=_parse_int(form, f"max_pieces:{sku}", 0),
-            max_extra_pieces=_parse_int(form, f"max_extra_pieces:{sku}", 0),
-            max_piece_price=form.get(f"max_piece_price:{sku}", ""),
-        )
-        for sku in _list_skus(form, "selected")
-    )
-    return CreateGroupBuy(
-        member=form.get("member", ""),
-        products=products,
-        title=form.get("title", ""),
-        text=form.get("text", ""),
-        days=_parse_int(form, "days", 14),
-        allows_withdrawal="allows_withdrawal" in form,
-        pickup_location=form.get("pickup_location", ""),
-    )
-
-
-def _parse_int(form: Form, name: str, default: int) -> int:
-    """Parse a whole number. Raises InvalidInputError."""
-    digits = form.get(name, "").strip()
-    if not digits:
-        return default
-    if not (digits.isascii() and digits.isdigit() and len(digits) <= _MAX_DIGITS):
-        raise InvalidInputError("Enter a whole number, such as 6.")
-    return int(digits)
+    products = []
+    for sku in _list_skus(form, "selected"):
+        fields = {name: form.get(f"{name}:{sku}", "") for name in GroupBuyProductDraft.__struct_fields__}
+        products.append(parse_form(GroupBuyProductDraft, fields, sku=sku))
+    return parse_form(CreateGroupBuy, form, products=tuple(products))

@@ -9,13 +9,13 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
-from coopnode.common.schemas import Json
 from coopnode.modules.hosting.operations import TenantManager, summarize_tenant
 from coopnode.modules.hosting.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 
 PATH = "/admin/hosting"
@@ -25,31 +25,25 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the hosting routes. A host can act as any of its tenants, so all of them are for the owner only."""
     node = admin.node
 
-    async def show_tenants(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """List the hosted sellers with their state and resource use."""
-        return await render(request, {}, FormErrors())
-
-    async def render(request: web.Request, form: Form, errors: FormErrors, **shown_once: object) -> web.StreamResponse:
         registry, config = TenantRegistry(node.context.data_dir), node.context.config
         tenants = await asyncio.to_thread(registry.list_all)
         summaries = await asyncio.gather(*(asyncio.to_thread(summarize_tenant, tenant) for tenant in tenants))
-        page: Json = {
+        return {
             "tenants": summaries,
             "urls": {tenant.name: tenant.get_public_url("", config.tenant_url_pattern) for tenant in tenants},
             "is_member": node.context.is_member,
             "is_hosted": bool(config.hosting_url),
             "has_public_url": bool(config.public_url),
             "form": {"max_listings": str(DEFAULT_MAX_LISTINGS), "max_disk_mb": str(DEFAULT_MAX_DISK_MB), **form},
-            "errors": errors,
             "added": None,
             "login": None,
-            **shown_once,
         }
-        return await admin.render_page(request, "admin/tenants.html", lambda *_: page, status=400 if errors else 200)
 
     async def add_tenant(request: web.Request, form: Form) -> web.StreamResponse:
         """Create a hosted seller, and show their recovery key and login link this once."""
-        manager, errors = TenantManager(node), FormErrors()
+        errors = FormErrors()
         with errors.catch():
             tenant = AddTenant(
                 form.get("name", "").strip().lower(),
@@ -59,37 +53,36 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 max_disk_mb=_parse_limit(form, "max_disk_mb"),
             )
             with errors.catch("name"):
-                added = await manager.add(tenant)
+                added = await admin.execute(request, tenant)
         if errors:
-            return await render(request, form, errors)
+            return await page.render(request, form, errors)
         try:
-            login = await manager.create_login(CreateTenantLogin(added.seller, is_invitation=True))
+            login = await admin.execute(request, CreateTenantLogin(added.seller, is_invitation=True))
         except NodeError:  # the recovery key must be shown even so; a new link is one click away
             login = None
-        return await render(request, {}, errors, added=added, login=login)
+        return await page.render(request, added=added, login=login)
 
     async def manage_tenant(request: web.Request, form: Form) -> web.StreamResponse:
         """Start, stop or remove a hosted seller, change their limits or domains, or create a login link."""
-        manager, name, errors = TenantManager(node), form.get("name", ""), FormErrors()
-        with errors.catch():
-            match request.match_info["action"]:
-                case "start":
-                    limits = _parse_limit(form, "listings"), _parse_limit(form, "disk_mb")
-                    domains = tuple(form["domains"].replace(",", " ").split()) if "domains" in form else None
-                    await manager.start(StartTenant(name, None, *limits, domains))
-                case "stop":
-                    await manager.stop(StopTenant(name))
-                case "remove":
-                    await manager.remove_moved(name)
-                case _:
-                    login = await manager.create_login(CreateTenantLogin(name, is_invitation=True))
-                    return await render(request, {}, errors, login=login)
-        return await render(request, {}, errors) if errors else see_other(PATH)
+        name = form.get("name", "")
+        match request.match_info["action"]:
+            case "start":
+                limits = _parse_limit(form, "listings"), _parse_limit(form, "disk_mb")
+                domains = tuple(form["domains"].replace(",", " ").split()) if "domains" in form else None
+                await admin.execute(request, StartTenant(name, None, *limits, domains))
+            case "stop":
+                await admin.execute(request, StopTenant(name))
+            case "remove":
+                await TenantManager(node).remove_moved(name)
+            case _:
+                login = await admin.execute(request, CreateTenantLogin(name, is_invitation=True))
+                return await page.render(request, login=login)
+        return see_other(PATH)
 
-    yield admin.page_route(PATH, show_tenants, Permission.SECURITY_WRITE)
-    yield admin.form_route(PATH, add_tenant, Permission.SECURITY_WRITE, fresh=True)
-    action_path = PATH + "/{action:start|stop|remove|login}"
-    yield admin.form_route(action_path, manage_tenant, Permission.SECURITY_WRITE, fresh=True)
+    page = AdminPage(admin, PATH, "admin/tenants.html", load)
+    yield page.route(Permission.SECURITY_WRITE)
+    yield page.form("/{action:start|stop|remove|login}", manage_tenant, StopTenant, refill=False)
+    yield admin.form_route(PATH, add_tenant, AddTenant)
 
 
 def _parse_limit(form: Form, field: str) -> int | None:

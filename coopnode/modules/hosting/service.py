@@ -29,6 +29,7 @@ from coopnode.modules.hosting.tenants import TENANT_PATH_PREFIX, HostedTenant, T
 from coopnode.node.https import addresses
 from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.login_throttle import LoginThrottle
 from coopnode.web.middleware.rate_limit import get_client_address, get_client_key
@@ -196,7 +197,7 @@ class HostingService(ModuleService):
 def _render_locked_page(request: web.Request, prefix: str, error_message: str) -> web.Response:
     from coopnode.web.rendering import templates
 
-    values = {"prefix": prefix, "error_message": error_message}
+    values = {"prefix": prefix, "errors": FormErrors.of(error_message)}
     return templates.render_standalone_page(request, "admin/locked.html", values, status=403 if error_message else 503)
 
 

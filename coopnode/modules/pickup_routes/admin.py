@@ -18,8 +18,10 @@ from coopnode.modules.pickup_routes.rpc_schemas import (
 )
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.admin.shipping import parse_days
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import REMOVED, SAVED
 
 PATH = "/admin/pickup-routes"
 
@@ -27,19 +29,13 @@ PATH = "/admin/pickup-routes"
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for managing pickup routes."""
 
-    async def show_pickup_routes(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """List the pickup routes, with a form to add one or to edit the one given by `name`."""
-        return await render(request, None, FormErrors())
-
-    async def render(request: web.Request, form: Form | None, errors: FormErrors) -> web.StreamResponse:
         routes = (await admin.execute(request, ListPickupRoutes())).pickup_routes
-        if form is None:
+        if not form:
             edited = next((route for route in routes if route.name == request.query.get("name")), None)
             form = {"currency": admin.node.context.config.currency} if edited is None else _to_form_values(edited)
-        values = {"routes": routes, "form": form, "errors": errors}
-        return await admin.render_page(
-            request, "admin/pickup_routes.html", lambda *_: values, status=400 if errors else 200
-        )
+        return {"routes": routes, "form": form}
 
     async def save_pickup_route(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or replace a pickup route."""
@@ -48,12 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             command = _parse_form(form, errors)
             if not errors:
                 await admin.execute(request, command)
-        return await render(request, form, errors) if errors else see_other(PATH, done="saved")
-
-    async def remove_pickup_route(request: web.Request, form: Form) -> web.StreamResponse:
-        """Delete a pickup route."""
-        await admin.execute(request, RemovePickupRoute(form.get("name", "")))
-        return see_other(PATH, done="gone")
+        return await page.render(request, form, errors) if errors else see_other(PATH, done=SAVED)
 
     async def show_deliveries(request: web.Request) -> web.StreamResponse:
         """List the open consolidated deliveries with their stops."""
@@ -61,9 +52,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/route_deliveries.html", lambda *_: {"deliveries": orders})
 
     yield admin.page_route(f"{PATH}/deliveries", show_deliveries, ListRouteDeliveries)
-    yield admin.page_route(PATH, show_pickup_routes, ListPickupRoutes)
+    page = AdminPage(admin, PATH, "admin/pickup_routes.html", load)
+    yield page.route(ListPickupRoutes)
+    yield page.button("/remove", RemovePickupRoute, REMOVED)
     yield admin.form_route(PATH, save_pickup_route, SetPickupRoute)
-    yield admin.form_route(f"{PATH}/remove", remove_pickup_route, RemovePickupRoute)
 
 
 def _to_form_values(route: PickupRouteTermsView) -> Form:

@@ -21,10 +21,12 @@ from coopnode.web.admin.auth import AdminAuth, Form, get_challenge_purpose
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 PATH = "/admin/account"
 CredentialChange = Callable[[Transaction, UserRow], list[str] | None]
 """Changes a user's credentials, and returns new recovery codes if it creates any."""
+_CREDENTIALS_CHANGED = flash("credentials_changed", "Saved. You have been logged out everywhere else.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -106,7 +108,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             tx.sessions.delete(session.token_hash)
 
         await admin.node.write(end)
-        return see_other(PATH, done="ended")
+        return see_other(PATH, done=flash("ended", "That browser has been logged out."))
 
     yield admin.page_route(PATH, show_account, Permission.ADMIN_ACCESS)
     yield admin.form_route(f"{PATH}/password", set_password, Permission.ADMIN_ACCESS, fresh=True)
@@ -175,7 +177,7 @@ async def _change_credentials(admin: AdminAuth, request: web.Request, change: Cr
     if codes:
         response = await admin.render_page(request, "admin/recovery_codes.html", lambda *_: {"codes": codes})
     else:
-        response = see_other(PATH, done="credentials_changed")
+        response = see_other(PATH, done=_CREDENTIALS_CHANGED)
     return admin.set_session_cookie(request, response, new_token)
 
 

@@ -20,7 +20,6 @@ from coopnode.accounts import audit, passkeys
 from coopnode.accounts.actors import Actor, PermissionDeniedError, StaleAuthenticationError
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
 from coopnode.catalog.queries import CatalogCache, CatalogReader
-from coopnode.common import i18n
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission
@@ -30,6 +29,7 @@ from coopnode.core import keystore
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.storage.tables.users import UserRow
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.admin_sessions import UserSession
 from coopnode.web.middleware.rate_limit import get_client_address
@@ -300,7 +300,7 @@ class AdminAuth:
                 "next_path": next_path,
                 "saved_form": saved_form,
                 "passkeys": tx.users.list_passkeys(self.get_user(request).user_id),
-                "error_message": i18n.translate_message(error) if error else "",
+                "errors": FormErrors.of(error),
                 **self.build_credential_context(self.get_session_token(request)),
             }
 
@@ -341,12 +341,8 @@ class AdminAuth:
         *,
         status: int = 200,
     ) -> web.Response:
-        """Render an admin template, with the flash message selected by the `done` query parameter."""
-
-        def build_with_flash(tx: Transaction, catalog: CatalogReader) -> Json:
-            return {"done": get_flash_message(request.query.get("done", "")), **build(tx, catalog)}
-
-        return await templates.render_page(self.node, self.cache, request, template, build_with_flash, status=status)
+        """Render an admin template."""
+        return await templates.render_page(self.node, self.cache, request, template, build, status=status)
 
 
 def set_session_cookie(
@@ -372,82 +368,6 @@ def get_challenge_purpose(session_token: str) -> str:
 def permission_denied_error() -> NodeError:
     """Return the error for a user who lacks a permission."""
     return NodeError("You do not have permission to do this. Ask the shop's owner.", status=403, code="forbidden")
-
-
-def get_flash_message(key: str) -> str:
-    """Return the flash message for a key from the URL. Text from the URL itself is never shown."""
-    _ = i18n._
-    return {
-        "hidden": _("Hidden on your site. The seller and all members can see the reason."),
-        "hidden_unpublished": _(
-            "Hidden on your site. The other members will be told as soon as your node can publish."
-        ),
-        "unhidden": _("You no longer hide this."),
-        "report_dismissed": _("Report dismissed."),
-        "guest_erased": _("The guest's data has been deleted."),
-        "saved": _("Saved. The change is now visible to buyers."),
-        "discount_saved": _("Saved. The discount is visible to members only."),
-        "price_list_saved": _("Saved. The change applies at once."),
-        "journal_entry_recorded": _("Entry recorded. It is visible to all members."),
-        "node_cost_saved": _("Saved. Only members can see your hosting costs."),
-        "terms_saved": _("Saved. The customer has been notified."),
-        "credit_recorded": _("Prepaid credit updated."),
-        "monthly_invoice_issued": _("The monthly invoice has been issued and sent."),
-        "application_sent": _("Application sent."),
-        "gone": _("Removed."),
-        "settings_saved": _("Settings saved."),
-        "backup_created": _("Backup created."),
-        "invitation_revoked": _("Invitation revoked."),
-        "standing_order_saved": _("Saved."),
-        "list_saved": _("List saved."),
-        "rfq_published": _("Published to all members."),
-        "group_buy_created": _("Published to all members."),
-        "product_saved": _("Product saved."),
-        "products_updated": _("The selected products have been updated."),
-        "products_deleted": _("The selected products have been deleted."),
-        "orders_updated": _("The selected orders have been updated. The customers will be notified."),
-        "seconded": _("You seconded the proposal."),
-        "reconvene_called": _("You have called to reconvene. Keep your node running."),
-        "awaiting_block": _("Submitted. The co-op usually records it within seconds."),
-        "commented": _("Published to all members."),
-        "proposed": _("Proposal submitted. It is now visible to the other members."),
-        "credentials_changed": _("Saved. You have been logged out everywhere else."),
-        "user_changed": _("Saved. The change applies at once."),
-        "ended": _("That browser has been logged out."),
-        "key_rotated": _(
-            "The signing key has been replaced. Create a new backup, because older ones contain the old key."
-        ),
-        "key_file_changed": _("Saved. Existing backups are not affected."),
-        "feed_started": _("Import started. Reload this page to see the result."),
-        "reorder_rule_saved": _("Saved. This page will show when stock runs low."),
-        "order_updated": _("Done. The other party will be notified."),
-        "erased": _("The name and address have been erased."),
-        "reply_saved": _("Reply saved."),
-        "group_buy_joined": _("You joined the group buy. You will be notified when the order is placed."),
-        "group_buy_left": _("You left the group buy."),
-        "group_buy_closed": _("Group buy closed."),
-        "license_granted": _("License granted. They can now list your products."),
-        "license_requested": _(
-            "Request sent. Once the seller approves, you can add their products to your storefront."
-        ),
-        "response_sent": _("Your response has been sent."),
-        "refund_requested": _("Refund requested. It is recorded here as soon as Stripe confirms it."),
-        "bank_assign": _("Recorded on the order."),
-        "bank_ignore": _("Transaction ignored."),
-        "bank_reopen": _("Undone. The transaction is back in review."),
-        "direct_debit_grant": _("Your mandate has been sent to the treasurer."),
-        "direct_debit_revoke": _(
-            "Mandate revoked. To stop a debit that is already announced, contact the treasurer or your bank."
-        ),
-        "direct_debit_setup": _("Saved. The members have been asked for a mandate."),
-        "direct_debit_collect": _("The members have been notified. Download the file and upload it to the bank."),
-        "commission_paid": _("Marked as paid."),
-        "storefront_item_added": _("Added to your storefront."),
-        "job_queued": _("Queued. If it fails again, it returns to this page."),
-        "webhook_saved": _("Webhook saved."),
-        "webhook_queued": _("Queued. Reload this page to see the result in the delivery log."),
-        "feed_removed": _("Feed removed. Its products were kept."),
-    }.get(key, "")
 
 
 async def read_form(request: web.Request) -> Form:

@@ -15,6 +15,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.colors import DEFAULT_ACCENT, DEFAULT_BANNER
+from coopnode.web.rendering.flash import PROPOSED
 
 PATH = "/admin/branding"
 
@@ -50,7 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 proposal = await admin.execute(
                     request, CreateProposal(title=form.get("title", "").strip(), effect=effect)
                 )
-                return see_other(f"/votes/{proposal.id}", done="proposed")
+                return see_other(f"/votes/{proposal.id}", done=PROPOSED)
         return await render(request, form, errors)
 
     yield admin.page_route(PATH, show_branding, Permission.GOVERNANCE_READ)

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import count, takewhile
-from urllib.parse import urlencode
 
 from aiohttp import web
 
 from coopnode.catalog.categories.rpc_schemas import ListCategories, MapCategories
 from coopnode.common import i18n
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import SAVED
 
 PATH = "/admin/categories"
 ROWS_PER_PAGE = 25
@@ -22,18 +22,15 @@ ROWS_PER_PAGE = 25
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the category mapping routes."""
 
-    async def show_categories(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """List own categories, the unclear ones first. `q` filters by name, and `page` counts from 1."""
-        return await render(request, {}, FormErrors())
-
-    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
         overview = await admin.execute(request, ListCategories(i18n.get_locale()))
         text, page_text = request.query.get("q", "").strip(), request.query.get("page", "")
         matches = [entry for entry in overview.own if text.casefold() in entry.name.casefold()]
         matches.sort(key=lambda entry: entry.result is not None)
         page_count = max(1, -(-len(matches) // ROWS_PER_PAGE))
         page = min(max(int(page_text[:9]) if page_text.isdecimal() else 1, 1), page_count)
-        values = {
+        return {
             "rows": matches[(page - 1) * ROWS_PER_PAGE : page * ROWS_PER_PAGE],
             "choices": [(category.id, " › ".join(category.labels)) for category in overview.tree],
             "entered": _read_choices(form),
@@ -41,24 +38,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "filter_text": text,
             "page_number": page,
             "page_count": page_count,
-            "errors": errors,
         }
-        return await admin.render_page(
-            request, "admin/categories.html", lambda *_: values, status=400 if errors else 200
-        )
 
     async def save_mappings(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the choices of one page."""
-        errors = FormErrors()
-        with errors.catch():
-            await admin.execute(request, MapCategories(_read_choices(form)))
-        if errors:
-            return await render(request, form, errors)
+        await admin.execute(request, MapCategories(_read_choices(form)))
         kept = {name: request.query[name] for name in ("q", "page") if request.query.get(name)}
-        return see_other(f"{PATH}?{urlencode(kept | {'done': 'saved'})}")
+        return see_other(PATH, **kept, done=SAVED)
 
-    yield admin.page_route(PATH, show_categories, ListCategories)
-    yield admin.form_route(PATH, save_mappings, MapCategories)
+    page = AdminPage(admin, PATH, "admin/categories.html", load)
+    yield page.route(ListCategories)
+    yield page.form("", save_mappings, MapCategories)
 
 
 def _read_choices(form: Form) -> dict[str, str]:

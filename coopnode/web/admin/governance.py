@@ -10,9 +10,8 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
-from coopnode.common.errors import NodeError
-from coopnode.common.i18n import format_scaled, translate_message
-from coopnode.common.permissions import Permission
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import format_scaled
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status
@@ -41,13 +40,16 @@ from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.statements import SECOND, decode_statement
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form
+from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.admin.procedure import list_other_voters
 from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import PROPOSED, flash
 
 ABSTAIN = "abstain"
-COMMON_FIELDS = ("title", "text", "voting_period", "opens", "closes", "time_zone", "ballots", "hidden", "review")
-"""Fields shared by all proposal forms."""
+_COMMENTED = flash("commented", "Published to all members.")
+_RECONVENE_CALLED = flash("reconvene_called", "You have called to reconvene. Keep your node running.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,35 +94,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         headers = {"Content-Disposition": f'attachment; filename="{export.file_name}"'}
         return web.Response(body=export.archive, content_type="application/x-tar", headers=headers)
 
-    async def second_proposal(request: web.Request, _: Form) -> web.StreamResponse:
-        """Second a proposal."""
-        await admin.execute(request, SecondProposal(request.match_info["id"]))
-        return _redirect_to_proposal(request.match_info["id"], "seconded")
-
     async def post_comment(request: web.Request, form: Form) -> web.StreamResponse:
         """Comment on a proposal."""
         text = form.get("text", "").strip().replace("\r\n", "\n")
         if text:
             await admin.execute(request, CommentOnProposal(request.match_info["id"], text))
-        return _redirect_to_proposal(request.match_info["id"], "commented")
+        return see_other(f"/votes/{request.match_info['id']}", done=_COMMENTED)
 
-    async def publish_outcome(request: web.Request, form: Form) -> web.StreamResponse:
-        """Publish the proposer's summary of what became of a decision."""
-        await admin.execute(
-            request, ConcludeProposal(request.match_info["id"], form.get("text", "").strip().replace("\r\n", "\n"))
-        )
-        return _redirect_to_proposal(request.match_info["id"], "commented")
-
-    async def call_to_reconvene(request: web.Request, _: Form) -> web.StreamResponse:
-        """Call on the members to continue without unresponsive tellers."""
-        await admin.execute(request, CallToReconvene())
-        return see_other("/admin", done="reconvene_called")
-
-    async def show_proposal_form(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show the form for one `kind` of proposal, with links to the others."""
-        return await render(request, {name: request.query.get(name, "") for name in ("kind", "application")}, "")
-
-    async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
+        form = form or {name: request.query.get(name, "") for name in ("kind", "application")}
         applications = (await admin.execute(request, ListApplications())).applications
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -129,19 +112,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             proposal_form = forms.get(form.get("kind", ""))
             charter_rules = governance.list_charter_rules(is_yes_no=proposal_form.is_yes_no)
             rules = {rule.decision: rule.text for rule in charter_rules}
-            values = {
-                name: form.get(name, "") for name in (*COMMON_FIELDS, *(field.name for field in proposal_form.fields))
-            }
             return {
                 "kinds": forms.list_available(),
                 "kind": proposal_form,
                 "rule": rules.get(proposal_form.decision),
-                "form": values,
+                "form": form,
                 "time_zones": [name for name, _label in regions.list_time_zones()],
-                "error_message": error_message,
             }
 
-        return await admin.render_page(request, "admin/new_proposal.html", build, status=400 if error_message else 200)
+        return build
 
     async def submit_proposal(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal."""
@@ -160,34 +139,32 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             question = (await admin.node.read(get_proposal_form)).parse(form)
             proposal = await admin.execute(
                 request,
-                CreateProposal(
-                    title=form.get("title", "").strip(),
-                    text=form.get("text", "").strip().replace("\r\n", "\n"),
+                parse_form(
+                    CreateProposal,
+                    form,
                     effect=question.effect,
                     method=question.method,
                     options=question.options,
                     seats=question.seats,
                     window_ms=window_ms,
-                    opens=form.get("opens", "").strip(),
-                    closes=form.get("closes", "").strip(),
-                    time_zone=form.get("time_zone", "").strip(),
                     secret={"secret": True, "open": False}.get(form.get("ballots", "")),
-                    hidden=form.get("hidden") == "1",
                     review_ms=review_ms,
                 ),
             )
-        except (NodeError, ProtocolError) as error:
-            return await render(request, form, translate_message(error))
-        return _redirect_to_proposal(proposal.id, "proposed")
+        except ProtocolError as error:
+            raise InvalidInputError(str(error)) from error
+        return see_other(f"/votes/{proposal.id}", done=PROPOSED)
 
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, CastBallot)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal, SecondProposal)
+    path, to = "/admin/votes/{proposal:[0-9a-f]+}", "/votes/{proposal}"
+    yield operation_route(admin, f"{path}/second", SecondProposal, to, flash("seconded", "You seconded the proposal."))
+    yield operation_route(admin, f"{path}/outcome", ConcludeProposal, to, _COMMENTED)
+    yield operation_route(admin, "/admin/reconvene", CallToReconvene, "/admin", _RECONVENE_CALLED)
+    page = AdminPage(admin, "/admin/propose", "admin/new_proposal.html", load)
+    yield page.route(CreateProposal)
+    yield page.form("", submit_proposal, CreateProposal)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, CommentOnProposal)
     yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, ExportSecretPoll)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/outcome", publish_outcome, ConcludeProposal)
-    yield admin.form_route("/admin/reconvene", call_to_reconvene, CallToReconvene)
-    yield admin.page_route("/admin/propose", show_proposal_form, Permission.GOVERNANCE_VOTE)
-    yield admin.form_route("/admin/propose", submit_proposal, CreateProposal)
 
 
 def build_ballot_form(
@@ -254,7 +231,3 @@ def _parse_ballot(proposal: ProposalView, form: Form) -> BallotChoice:
     if len(set(ranks.values())) < len(ranks):
         raise NodeError("Two options have the same rank. Give each a different number.")
     return sorted(ranks, key=lambda index: ranks[index])
-
-
-def _redirect_to_proposal(proposal_id: str, done: str) -> web.Response:
-    return see_other(f"/votes/{proposal_id}", done=done)

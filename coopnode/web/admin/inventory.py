@@ -21,12 +21,15 @@ from coopnode.web.admin import inventory_export, lists
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog
+from coopnode.web.rendering.flash import SAVED, flash
 
 INVENTORY_PATH = "/admin/stock"
 EDITOR_PATH = f"{INVENTORY_PATH}/product"
 MAX_CATEGORIES = 500
 """Categories offered in filters and suggestions."""
 _STATUSES = {"published": True, "unpublished": False}
+_PRODUCTS_DELETED = flash("products_deleted", "The selected products have been deleted.")
+_PRODUCTS_UPDATED = flash("products_updated", "The selected products have been updated.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -66,7 +69,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.execute(request, SetStock(form.get("sku", ""), parse_stock_quantity(form.get("quantity", ""))))
         if "application/json" in request.headers.get("Accept", ""):
             return web.json_response({"saved": True})
-        return lists.return_to_list(INVENTORY_PATH, form, "saved")
+        return lists.return_to_list(INVENTORY_PATH, form, SAVED)
 
     async def update_products(request: web.Request, form: Form) -> web.StreamResponse:
         """Apply a bulk action. One that needs a value or a confirmation first shows a form for it."""
@@ -81,7 +84,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     for failure in (await admin.execute(request, update)).failures
                 ]
                 if not failures:
-                    done = "products_deleted" if action == "delete" else "products_updated"
+                    done = _PRODUCTS_DELETED if action == "delete" else _PRODUCTS_UPDATED
                     return lists.return_to_list(INVENTORY_PATH, form, done)
                 result = {
                     "failures": failures,

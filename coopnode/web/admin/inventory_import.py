@@ -27,6 +27,7 @@ from coopnode.inventory.importers.reader import UnknownColumnsError, UnreadableF
 from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
 from coopnode.inventory.rpc_schemas import GetLastImport
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.request_bodies import (
     MAX_FORM_FIELDS,
@@ -41,7 +42,6 @@ _UPLOAD_TIMEOUT_S = 15 * 60
 _DEFAULT_CONTEXT: Json = {
     "outcome": None,
     "options": None,
-    "error_message": "",
     "columns": None,
     "file": "",
     "undone": False,
@@ -78,7 +78,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             except (InvalidInputError, UnreadableFileError, TimeoutError) as error:
                 await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
                 return await render(
-                    request, {"error_message": translate_message(error) or i18n._("Please upload the file again.")}, 400
+                    request,
+                    {"errors": FormErrors.of(translate_message(error) or i18n._("Please upload the file again."))},
+                    400,
                 )
             return await process_file(request, file, form)
 
@@ -90,7 +92,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
         file = next(iter(get_upload_dir().glob("*")), None)
         if file is None or file.name != form.get("file"):
-            return await render(request, {"error_message": i18n._("Please upload the file again.")}, 400)
+            return await render(request, {"errors": FormErrors.of(i18n._("Please upload the file again."))}, 400)
         if "column-0" in form:
             try:
                 await asyncio.to_thread(_save_column_mapping, admin, file, form)
@@ -98,7 +100,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 error_message = Message("{reason:sentence}", reason=error).translate()
                 return await render(
                     request,
-                    {**await asyncio.to_thread(_get_column_mapping, admin, file), "error_message": error_message},
+                    {
+                        **await asyncio.to_thread(_get_column_mapping, admin, file),
+                        "errors": FormErrors.of(error_message),
+                    },
                     400,
                 )
         return await process_file(request, file, form)
@@ -125,7 +130,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except (NodeError, UnreadableFileError) as error:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
             status = error.status if isinstance(error, NodeError) else 400
-            return await render(request, {"error_message": translate_message(error)}, status)
+            return await render(request, {"errors": FormErrors.of(error)}, status)
         if outcome.is_imported:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
         elif options.dry_run or outcome.questions:
@@ -139,7 +144,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await run_locked(request, lambda execute: runner.undo_import(execute, imported_at_ms))
         except NodeError as error:
-            return await render(request, {"error_message": translate_message(error)}, 409)
+            return await render(request, {"errors": FormErrors.of(error)}, 409)
         return await render(request, {"undone": True})
 
     async def run_locked(request: web.Request, work: Callable[[runner.RpcExecutor], T]) -> T:

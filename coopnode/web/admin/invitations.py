@@ -10,7 +10,6 @@ from markupsafe import Markup
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.qr import render_qr_svg
-from coopnode.common.schemas import Json
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import (
     AttestMember,
@@ -27,8 +26,9 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.parameters import get_criteria
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import AWAITING_BLOCK, flash
 
 PATH = "/admin/invitations"
 MAX_USES = 100
@@ -38,19 +38,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the invitation routes."""
     node = admin.node
 
-    async def show_invitations(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show the applicants and this member's open invitations."""
-        return await render(request, {"uses": "1", "days": "14"}, FormErrors())
-
-    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
         urls = await _get_endpoints(node, request)
         if joining.is_waiting(node.context):
             return see_other(joining.PATH)
         invitations = (await admin.execute(request, ListInvitations(urls))).invitations
         site = node.context.config.public_url or str(request.url.origin())
-        page: Json = {
-            "form": form,
-            "errors": errors,
+        return {
+            "form": form or {"uses": "1", "days": "14"},
             "warning": await _get_warning(node, urls),
             "applications": await admin.execute(request, ListApplications()),
             "criteria": get_criteria(node.context.require_membership().roster.policy),
@@ -59,33 +55,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "selected": request.query.get("qr", ""),
             "render_qr": lambda link: Markup(render_qr_svg(link)),  # noqa: S704  # contains only paths
         }
-        return await admin.render_page(
-            request, "admin/invitations.html", lambda *_: page, status=400 if errors else 200
-        )
 
     async def create_invitation(request: web.Request, form: Form) -> web.StreamResponse:
         """Create an invitation."""
-        errors = FormErrors()
-        with errors.catch():
-            uses, days = _parse_count(form, "uses", MAX_USES), _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
-            await admin.execute(request, CreateInvitation(uses, days, await _get_endpoints(node, request)))
-        return await render(request, form, errors) if errors else see_other(PATH)
-
-    async def revoke_invitation(request: web.Request, form: Form) -> web.StreamResponse:
-        """Revoke an invitation."""
-        await admin.execute(request, RevokeInvitation(form.get("id", "")))
-        return see_other(PATH, done="invitation_revoked")
+        uses, days = _parse_count(form, "uses", MAX_USES), _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
+        await admin.execute(request, CreateInvitation(uses, days, await _get_endpoints(node, request)))
+        return see_other(PATH)
 
     async def attest_applicant(request: web.Request, form: Form) -> web.StreamResponse:
         """Confirm publicly, for a year, that an applicant meets a membership criterion."""
         until_ms = node.context.env.now_ms() + 365 * DAY_MS
         await admin.execute(request, AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms))
-        return see_other(PATH, done="awaiting_block")
+        return see_other(PATH, done=AWAITING_BLOCK)
 
     yield admin.form_route(f"{PATH}/attest", attest_applicant, AttestMember)
-    yield admin.page_route(PATH, show_invitations, ListInvitations)
-    yield admin.form_route(PATH, create_invitation, CreateInvitation)
-    yield admin.form_route(f"{PATH}/revoke", revoke_invitation, RevokeInvitation)
+    page = AdminPage(admin, PATH, "admin/invitations.html", load)
+    yield page.route(ListInvitations)
+    yield page.form("", create_invitation, CreateInvitation)
+    yield page.button("/revoke", RevokeInvitation, flash("invitation_revoked", "Invitation revoked."))
 
 
 async def _get_endpoints(node: NodeRuntime, request: web.Request) -> list[str]:

@@ -14,6 +14,7 @@ from coopnode.sales.legal.texts import HEADINGS
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import SAVED
 
 PATH = "/admin/legal"
 MAX_FORM_BYTES = 10 * MAX_TEXT_BYTES
@@ -55,7 +56,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.execute(request, SetLegalText(kind, language, form.get("text", "")))
         if errors:
             return await render(request, form, errors)
-        return see_other(PATH, done="saved", kind=kind, language=language)
+        return see_other(PATH, done=SAVED, kind=kind, language=language)
 
     yield admin.page_route(PATH, show_editor, GetLegalTemplate)
     yield admin.form_route(PATH, save_text, SetLegalText, max_bytes=MAX_FORM_BYTES)

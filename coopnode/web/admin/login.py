@@ -11,7 +11,6 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
@@ -25,6 +24,7 @@ from coopnode.web.admin.auth import (
     read_form,
 )
 from coopnode.web.admin.authenticator import Authenticator
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
 
@@ -54,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "link_username": link_user.username if link_user else "",
                 "form": {"username": form.get("username", "")},
                 "next_path": _get_safe_next_path(form.get("next", "")),
-                "error_message": translate_message(error) if error else "",
+                "errors": FormErrors.of(error),
                 "is_insecure": _is_insecure_connection(request, node.context.config.public_url),
                 **admin.build_credential_context(""),
             }

@@ -23,9 +23,11 @@ from coopnode.storage import Transaction
 from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 LIST_PATH = "/admin/orders"
 PATH = f"{LIST_PATH}/bulk"
+_ORDERS_UPDATED = flash("orders_updated", "The selected orders have been updated. The customers will be notified.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -47,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 reason = descriptions.describe_action_error(error.code) or translate_message(error)
                 failures.append({"name": name, "url": f"{LIST_PATH}/{order_id}?side=seller", "reason": reason})
         if not failures:
-            return lists.return_to_list(LIST_PATH, form, "orders_updated")
+            return lists.return_to_list(LIST_PATH, form, _ORDERS_UPDATED)
         values = {"failures": failures, "total": len(selection), "list_url": lists.get_list_url(LIST_PATH, form)}
         return await admin.render_page(request, "admin/bulk_result.html", lambda *_: values)
 

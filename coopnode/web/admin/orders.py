@@ -35,13 +35,17 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.web.admin import lists, order_forms
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ORDER_UPDATED, REMOVED, flash
 
 PATH = "/admin/orders"
 EXPORT_BATCH_SIZE = 200
 NEEDS_ACTION = "needs_action"
 """Value of the `status` filter that selects the orders waiting for this member's action."""
+_REFUND_REQUESTED = flash("refund_requested", "Refund requested. It is recorded here as soon as Stripe confirms it.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -87,7 +91,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             },
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
-            "error_message": error_message,
+            "errors": FormErrors.of(error_message),
             "is_pickup": (method is not None and method.kind == ShippingKind.PICKUP.value) or bool(order.collector),
         }
         return await admin.render_page(request, "admin/order.html", lambda *_: values, status=status)
@@ -108,7 +112,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render_order(
                 request, form, order_descriptions.describe_action_error(error.code) or translate_message(error), 400
             )
-        return see_other(f"{PATH}/{order}", side=form.get("side", ""), done="order_updated")
+        return see_other(f"{PATH}/{order}", side=form.get("side", ""), done=ORDER_UPDATED)
 
     async def refund_card_payment(request: web.Request, form: Form) -> web.StreamResponse:
         """Have Stripe pay an amount back to the buyer."""
@@ -119,13 +123,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.execute(request, RefundCardPayment(order, amount_minor, version))
         except NodeError as error:
             return await render_order(request, form, translate_message(error), 400)
-        return see_other(f"{PATH}/{order}", side=OrderSide.SELLER.value, done="refund_requested")
+        return see_other(f"{PATH}/{order}", side=OrderSide.SELLER.value, done=_REFUND_REQUESTED)
 
     async def erase_customer_data(request: web.Request, _: Form) -> web.StreamResponse:
         """Erase the buyer's personal data."""
         order = request.match_info["order"]
         await admin.execute(request, EraseCustomerData(order))
-        return see_other(f"{PATH}/{order}", done="erased")
+        return see_other(f"{PATH}/{order}", done=flash("erased", "The name and address have been erased."))
 
     async def show_pick_list(request: web.Request) -> web.StreamResponse:
         """Show the outstanding quantities of all accepted orders, by product."""
@@ -164,40 +168,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             batch = await admin.execute(request, replace(export, offset=offset))
         return response
 
-    async def show_replies(request: web.Request) -> web.StreamResponse:
+    async def load_replies(request: web.Request, form: Form) -> PageValues:
         """Show the saved replies (reusable messages to buyers). `name` selects one for editing."""
-        return await render_replies(request, {}, "")
-
-    async def render_replies(
-        request: web.Request, form: Form, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
         replies, name = (await admin.execute(request, ListSavedReplies())).replies, request.query.get("name", "")
         selected = next((reply for reply in replies if reply.name == name), SavedReply("", ""))
         draft = SavedReply(form.get("name", selected.name), form.get("text", selected.text))
-        values = {"replies": replies, "draft": draft, "error_message": error_message}
-        return await admin.render_page(request, "admin/saved_replies.html", lambda *_: values, status=status)
-
-    async def save_reply(request: web.Request, form: Form) -> web.StreamResponse:
-        """Create or update a saved reply (a reusable message to buyers)."""
-        try:
-            await admin.execute(
-                request, SetSavedReply(form.get("name", ""), form.get("text", "").replace("\r\n", "\n"))
-            )
-        except NodeError as error:
-            return await render_replies(request, form, translate_message(error), 400)
-        return see_other(f"{PATH}/replies", done="reply_saved")
-
-    async def remove_reply(request: web.Request, form: Form) -> web.StreamResponse:
-        """Delete a saved reply (a reusable message to buyers)."""
-        await admin.execute(request, RemoveSavedReply(form.get("name", "")))
-        return see_other(f"{PATH}/replies", done="gone")
+        return {"replies": replies, "draft": draft}
 
     yield admin.page_route(PATH, list_orders, ListOrders)
     yield admin.page_route(f"{PATH}/pick-list", show_pick_list, GetPickList)
     yield admin.page_route(f"{PATH}/export", export_orders, ExportOrders)
-    yield admin.page_route(f"{PATH}/replies", show_replies, ListSavedReplies)
-    yield admin.form_route(f"{PATH}/replies", save_reply, SetSavedReply)
-    yield admin.form_route(f"{PATH}/replies/remove", remove_reply, RemoveSavedReply)
+    replies = AdminPage(admin, f"{PATH}/replies", "admin/saved_replies.html", load_replies)
+    yield replies.route(ListSavedReplies)
+    yield replies.action("", SetSavedReply, flash("reply_saved", "Reply saved."))
+    yield replies.button("/remove", RemoveSavedReply, REMOVED)
     yield admin.page_route(f"{PATH}/{{order}}", show_order, GetOrder)
     yield admin.form_route(f"{PATH}/{{order}}", post_order_event, Permission.ORDERS_READ)
     yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment, RefundCardPayment)

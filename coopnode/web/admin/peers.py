@@ -12,8 +12,8 @@ from coopnode.common.schemas import Json
 from coopnode.node.rpc_schemas import ForcePublish, TakeOverPublishing
 from coopnode.sales.orders.rpc_schemas import ListOutbox
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware.redirects import see_other
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.pages import operation_route
 from coopnode.web.monitoring import peer_status
 
 PATH = "/admin/peers"
@@ -33,16 +33,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/peers.html", build)
 
-    async def force_publish(request: web.Request, _: Form) -> web.StreamResponse:
-        """Publish pending changes without waiting for peers."""
-        await admin.execute(request, ForcePublish())
-        return see_other(PATH)
-
-    async def take_over_publishing(request: web.Request, _: Form) -> web.StreamResponse:
-        """Resume publishing here after two nodes used the member's keys."""
-        await admin.execute(request, TakeOverPublishing())
-        return see_other(PATH)
-
     yield admin.page_route(PATH, show_peers, ListOutbox)
-    yield admin.form_route(f"{PATH}/publish", force_publish, ForcePublish)
-    yield admin.form_route(f"{PATH}/take-over", take_over_publishing, TakeOverPublishing)
+    yield operation_route(admin, f"{PATH}/publish", ForcePublish, PATH)
+    yield operation_route(admin, f"{PATH}/take-over", TakeOverPublishing, PATH)

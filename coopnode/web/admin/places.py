@@ -10,10 +10,12 @@ from aiohttp import web
 from coopnode.catalog.places.geonames import MAX_FILE_BYTES, read_postal_areas
 from coopnode.catalog.places.rpc_schemas import ImportPlaces, ListPlaces, RemovePlaces
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import translate_message
 from coopnode.common.regions import list_countries
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import REMOVED, SAVED
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
@@ -24,15 +26,12 @@ PATH = "/admin/places"
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for imported places."""
 
-    async def show_places(request: web.Request, error_message: str = "") -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """List the imported countries, with a form to import another."""
-        values = {
+        return {
             "postcode_counts": (await admin.execute(request, ListPlaces())).postcode_counts,
             "country_names": dict(list_countries()),
-            "errors": {"file": error_message} if error_message else {},
         }
-        status = 400 if error_message else 200
-        return await admin.render_page(request, "admin/places.html", lambda *_: values, status=status)
 
     async def import_places(request: web.Request, _: Form) -> web.StreamResponse:
         """Import an uploaded GeoNames file."""
@@ -43,15 +42,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with file.file as stream:
                 areas = await asyncio.to_thread(lambda: read_postal_areas(stream.read()))
         except InvalidInputError as error:
-            return await show_places(request, translate_message(error))
+            return await page.render(request, errors=FormErrors(file=error.message))
         await admin.execute(request, ImportPlaces(areas))
-        return see_other(PATH, done="saved")
+        return see_other(PATH, done=SAVED)
 
-    async def remove_places(request: web.Request, form: Form) -> web.StreamResponse:
-        """Delete a country's places."""
-        await admin.execute(request, RemovePlaces(form.get("country", "")))
-        return see_other(PATH, done="gone")
-
-    yield admin.page_route(PATH, show_places, ListPlaces)
+    page = AdminPage(admin, PATH, "admin/places.html", load)
+    yield page.route(ListPlaces)
+    yield page.button("/remove", RemovePlaces, REMOVED)
     yield admin.form_route(PATH, import_places, ImportPlaces, max_bytes=2 * MAX_FILE_BYTES)
-    yield admin.form_route(f"{PATH}/remove", remove_places, RemovePlaces)

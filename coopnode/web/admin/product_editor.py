@@ -27,6 +27,7 @@ from coopnode.web.admin.images import ImageUploader
 from coopnode.web.admin.inventory import EDITOR_PATH, list_categories
 from coopnode.web.admin.product_form import ProductForm, format_listing
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
@@ -68,7 +69,7 @@ class ProductEditor:
             save = product.build_request(before, saved, errors)
             if save is not None and await self._save(request, save, product, errors):
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
-                return see_other(EDITOR_PATH, sku=kept_sku, done="product_saved")
+                return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."))
         return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True)
 
     async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:

@@ -11,14 +11,14 @@ from aiohttp import web
 from coopnode.catalog import opening_hours
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
-from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import translate_message
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 
 TEXT_FIELDS = ("text", "address", "country", "phone", "email", "url", "opening_hours")
@@ -29,40 +29,33 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the profile routes."""
     uploader = ImageUploader(admin.node)
 
-    async def show_profile(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show the profile form."""
-        return await render(request, None, "")
 
-    async def render(
-        request: web.Request, form: Form | None, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             member = catalog.get_member(admin.node.context.member_id, include_hidden=True)
-            values = _to_form_values(member["profile"]) if form is None else dict(form)
+            values = form or _to_form_values(member["profile"])
             return {
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
                 "logo": member["profile"].get("logo"),
                 "shop_name": admin.node.settings.load_saved().name,
-                "error_message": error_message,
             }
 
-        return await admin.render_page(request, "admin/profile.html", build, status=status)
+        return build
 
     async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the shop's profile."""
-        try:
-            profile = _parse_form(form, admin.node.settings.load_saved().name)
-            if digest := await uploader.store_form_file(request):
-                profile.logo = digest.hex()
-            elif "remove_logo" not in form:
-                profile.logo = (await admin.execute(request, GetProfile())).logo
-            await admin.execute(request, SetProfile(profile))
-        except NodeError as error:
-            return await render(request, form, translate_message(error), 400)
+        profile = _parse_form(form, admin.node.settings.load_saved().name)
+        if digest := await uploader.store_form_file(request):
+            profile.logo = digest.hex()
+        elif "remove_logo" not in form:
+            profile.logo = (await admin.execute(request, GetProfile())).logo
+        await admin.execute(request, SetProfile(profile))
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
 
-    yield admin.page_route("/admin/profile", show_profile, GetProfile)
-    yield admin.form_route("/admin/profile", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
+    page = AdminPage(admin, "/admin/profile", "admin/profile.html", load)
+    yield page.route(GetProfile)
+    yield page.form("", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
 
 
 async def update_profile_name(node: NodeRuntime, name: str) -> None:

@@ -27,9 +27,12 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.onboarding import get_node_notices
 from coopnode.web.admin.profile import update_profile_name
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 from coopnode.web.shutdown import SHUTDOWN_KEY
 
 PATH = "/admin/settings"
+_SETTINGS_SAVED = flash("settings_saved", "Settings saved.")
+_BACKUP_CREATED = flash("backup_created", "Backup created.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +76,7 @@ class SettingsPage:
                     await update_profile_name(self.admin.node, new_name)
         if errors:
             return await self.render(request, form, errors, terms_url=terms_url)
-        return see_other(self.path, done="settings_saved")
+        return see_other(self.path, done=_SETTINGS_SAVED)
 
     async def render(
         self, request: web.Request, form: Form | None = None, errors: FormErrors | None = None, **extra: object
@@ -169,7 +172,7 @@ def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]
     async def back_up(_request: web.Request, _form: Form) -> web.StreamResponse:
         """Create a backup now, which can delete the oldest one. The page shows why if it fails."""
         await admin.node.backups.back_up()
-        return see_other(path) if admin.node.backups.failure else see_other(path, done="backup_created")
+        return see_other(path) if admin.node.backups.failure else see_other(path, done=_BACKUP_CREATED)
 
     async def download_backup(request: web.Request, form: Form) -> web.StreamResponse:
         """Download a backup, which contains the keys."""
@@ -202,7 +205,7 @@ def _create_restart_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def confirm(_request: web.Request, _form: Form) -> web.StreamResponse:
         """Keep the network settings that are on trial. That the request arrives shows that they work."""
         node.settings.confirm()
-        return see_other("/admin", done="settings_saved")
+        return see_other("/admin", done=_SETTINGS_SAVED)
 
     yield admin.form_route(f"{PATH}/restart", restart, Permission.SETTINGS_WRITE)
     yield admin.form_route(f"{PATH}/confirm", confirm, Permission.SECURITY_WRITE)

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common import money, regions
-from coopnode.common.errors import InvalidInputError, NodeError, ParseError
-from coopnode.common.i18n import Message
+from coopnode.common.errors import InvalidInputError
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
     RemoveShippingMethod,
@@ -16,7 +15,8 @@ from coopnode.sales.shipping.rpc_schemas import (
     ShippingTermsView,
 )
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.middleware.redirects import see_other
+from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.rendering.flash import REMOVED, SAVED
 
 PATH = "/admin/shipping"
 FIELDS = (
@@ -29,41 +29,17 @@ MAX_DISTANCE_KM = 21_000
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the shipping method routes."""
 
-    async def show_shipping_methods(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """List the shipping methods, with a form to add one or to edit the one given as `name`."""
-        return await render(request, None, "")
-
-    async def render(
-        request: web.Request, form: Form | None, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
         methods = (await admin.execute(request, ListShippingMethods())).shipping_methods
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
-        values = form if form is not None else _to_form_values(selected, admin.node.context.config.currency)
-        fields = {name: values.get(name, "") for name in FIELDS}
-        return await admin.render_page(
-            request,
-            "admin/shipping.html",
-            lambda *_: {"shipping_methods": methods, "form": fields, "error_message": error_message},
-            status=status,
-        )
+        values = form or _to_form_values(selected, admin.node.context.config.currency)
+        return {"shipping_methods": methods, "form": values}
 
-    async def save_shipping_method(request: web.Request, form: Form) -> web.StreamResponse:
-        """Create or update a shipping method."""
-        try:
-            await admin.execute(request, _parse_form(form))
-        except (NodeError, ParseError) as error:
-            error_message = Message("{reason:sentence}", reason=error).translate()
-            return await render(request, form, error_message, 400)
-        return see_other(PATH, done="saved")
-
-    async def remove_shipping_method(request: web.Request, form: Form) -> web.StreamResponse:
-        """Delete a shipping method."""
-        await admin.execute(request, RemoveShippingMethod(form.get("name", "")))
-        return see_other(PATH, done="gone")
-
-    yield admin.page_route(PATH, show_shipping_methods, ListShippingMethods)
-    yield admin.form_route(PATH, save_shipping_method, SetShippingMethod)
-    yield admin.form_route(f"{PATH}/remove", remove_shipping_method, RemoveShippingMethod)
+    page = AdminPage(admin, PATH, "admin/shipping.html", load)
+    yield page.route(ListShippingMethods)
+    yield page.action("", SetShippingMethod, SAVED, _parse_form)
+    yield page.button("/remove", RemoveShippingMethod, REMOVED)
 
 
 def _to_form_values(method: ShippingTermsView | None, currency: str) -> Form:

@@ -8,7 +8,6 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.members.rpc_schemas import CreateInvitation
@@ -17,6 +16,7 @@ from coopnode.node.succession import handover
 from coopnode.node.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.shutdown import SHUTDOWN_KEY
 
@@ -28,7 +28,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the successor page."""
     node = admin.node
 
-    async def render(request: web.Request, *, error: str = "", entered: str = "", invitation: str = "") -> web.Response:
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show how to continue as a successor co-op, and the records of any predecessor."""
         can_create = (await liveness.get_report(node)).offers_successor
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
@@ -37,31 +38,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "is_moving": handover.is_handover_scheduled(tx),
                 "is_admitted": node.context.is_member,
                 "records": [path for path in tx.predecessors.list_paths() if path.endswith((".html", ".csv"))],
-                "error": error,
-                "entered": entered,
-                "invitation": invitation,
+                "invitation": "",
             }
 
-        return await admin.render_page(request, "admin/successor.html", build, status=400 if error else 200)
-
-    async def show_page(request: web.Request) -> web.StreamResponse:
-        """Show how to continue as a successor co-op, and the records of any predecessor."""
-        return await render(request)
+        return build
 
     async def move(request: web.Request, form: Form) -> web.StreamResponse:
         """Found a successor, or join the one in `invitation`, and restart the node."""
         admin.require_operation(request, CreateSuccessor(""))
-        try:
-            if form.get("confirm") != "1":
-                raise InvalidInputError("Confirm that you want to leave this co-op.")
-            if "invitation" in form:
-                await admin.execute(request, JoinSuccessor(form["invitation"].strip()))
-            elif (await liveness.get_report(node)).offers_successor:
-                await admin.execute(request, CreateSuccessor(form.get("name", "")))
-            else:
-                raise NodeError("The co-op can still decide or reconvene, so it needs no successor.")
-        except NodeError as error:
-            return await render(request, error=translate_message(error), entered=form.get("invitation", ""))
+        if form.get("confirm") != "1":
+            raise InvalidInputError("Confirm that you want to leave this co-op.")
+        if "invitation" in form:
+            await admin.execute(request, JoinSuccessor(form["invitation"].strip()))
+        elif (await liveness.get_report(node)).offers_successor:
+            await admin.execute(request, CreateSuccessor(form.get("name", "")))
+        else:
+            raise NodeError("The co-op can still decide or reconvene, so it needs no successor.")
         if shutdown := request.config_dict.get(SHUTDOWN_KEY):
             shutdown.restart()
         return see_other(PATH)
@@ -72,7 +64,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         created = await admin.execute(
             request, CreateInvitation(uses=INVITATION_USES, days=INVITATION_DAYS, endpoints=urls)
         )
-        return await render(request, invitation=created.invitation)
+        return await page.render(request, invitation=created.invitation)
 
     async def download_record(request: web.Request) -> web.StreamResponse:
         """Download one of the predecessor's records."""
@@ -81,7 +73,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         disposition = f'attachment; filename="{path.replace("/", "-")}"'
         return web.Response(body=record.data, headers={"Content-Disposition": disposition})
 
-    yield admin.page_route(PATH, show_page, Permission.GOVERNANCE_READ)
-    yield admin.form_route(PATH, move, Permission.GOVERNANCE_VOTE)
+    page = AdminPage(admin, PATH, "admin/successor.html", load)
+    yield page.route(Permission.GOVERNANCE_READ)
+    yield page.form("", move, Permission.GOVERNANCE_VOTE)
     yield admin.form_route(f"{PATH}/invite", invite, CreateInvitation)
     yield admin.page_route(f"{PATH}/record", download_record, GetPredecessorFile)

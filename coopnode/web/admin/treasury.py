@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from functools import partial
-from typing import Any
+from collections.abc import Iterator
 from urllib.parse import urlencode
 
 from aiohttp import web
 from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.common.money import format_amount
-from coopnode.common.permissions import Permission
-from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.protocol.treasury.journal import JournalEntryKind
@@ -30,20 +24,22 @@ from coopnode.treasury.rpc_schemas import (
     SetNodeCost,
 )
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 PATH = "/admin/treasury"
+_JOURNAL_ENTRY_RECORDED = flash("journal_entry_recorded", "Entry recorded. It is visible to all members.")
+_NODE_COST_SAVED = flash("node_cost_saved", "Saved. Only members can see your hosting costs.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the treasury routes."""
     node = admin.node
 
-    async def show_treasury(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show the treasury report for `period`, a year or month."""
-        return await render(request, {}, "")
-
-    async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:
         period = request.query.get("period", "")
         report = await admin.execute(request, GetTreasuryReport(period))
         member_hex = node.context.member_id.hex()
@@ -66,25 +62,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "form": {"currency": node.context.config.currency, **form},
                 "own_cost": own_cost,
                 "own_cost_amount": format_amount(own_cost.minor, own_cost.currency) if own_cost else "",
-                "error_message": error_message,
             }
 
-        return await admin.render_page(request, "admin/treasury.html", build, status=status)
+        return build
 
-    def action_route(path: str, parse: Callable[[Form], RpcRequest[Any]], done: str) -> web.RouteDef:
-        async def submit(request: web.Request, form: Form) -> web.StreamResponse:
-            """Record or reverse a journal entry, request proof of a disputed trade, or set the node's cost."""
-            try:
-                await admin.execute(request, parse(form))
-            except NodeError as error:
-                return await render(request, {} if path else form, translate_message(error), 400)
-            return (
-                see_other(PATH, done=done)
-                if done
-                else see_other(f"{PATH}?{urlencode({'period': form.get('period', '')})}#disputes")
-            )
-
-        return admin.form_route(PATH + path, submit, Permission.TREASURY_WRITE)
+    async def request_proof(request: web.Request, form: Form) -> web.StreamResponse:
+        """Request proof of a disputed trade."""
+        await admin.execute(request, parse_form(RequestProof, form))
+        return see_other(f"{PATH}?{urlencode({'period': form.get('period', '')})}#disputes")
 
     async def export_journal(request: web.Request) -> web.StreamResponse:
         """Download the co-op's accounting journal. Query parameters: `format`, `period`."""
@@ -96,15 +81,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         disposition = f'attachment; filename="treasury.{FILE_EXTENSIONS[export_format]}"'
         return web.Response(text=result.text, content_type=content_type, headers={"Content-Disposition": disposition})
 
-    yield admin.page_route(PATH, show_treasury, GetTreasuryReport)
-    yield action_route("", partial(_read_form, RecordJournalEntry), "journal_entry_recorded")
-    yield action_route("/reverse", partial(_read_form, ReverseJournalEntry), "journal_entry_recorded")
-    yield action_route("/proof", partial(_read_form, RequestProof), "")
-    yield action_route("/cost", partial(_read_form, SetNodeCost), "node_cost_saved")
+    page = AdminPage(admin, PATH, "admin/treasury.html", load)
+    yield page.route(GetTreasuryReport)
+    yield page.action("", RecordJournalEntry, _JOURNAL_ENTRY_RECORDED)
+    yield page.action("/reverse", ReverseJournalEntry, _JOURNAL_ENTRY_RECORDED, refill=False)
+    yield page.action("/cost", SetNodeCost, _NODE_COST_SAVED, refill=False)
+    yield page.form("/proof", request_proof, RequestProof, refill=False)
     yield admin.page_route(f"{PATH}/export", export_journal, ExportJournal)
-
-
-def _read_form(request_type: type[RpcRequest[Any]], form: Form) -> RpcRequest[Any]:
-    """Build a request from the form fields of the same names."""
-    names = request_type.__struct_fields__
-    return request_type(**{name: name in form if name == "allow_excess" else form.get(name, "") for name in names})

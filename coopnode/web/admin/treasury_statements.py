@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.treasury.rpc_schemas import (
     ExportStatements,
     GetStatement,
@@ -18,71 +15,54 @@ from coopnode.treasury.rpc_schemas import (
     TreasuryBankAccount,
 )
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form
+from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 PATH = "/admin/treasury/statement"
 CSV = "csv"
+_JOURNAL_ENTRY_RECORDED = flash("journal_entry_recorded", "Entry recorded. It is visible to all members.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the monthly statement routes."""
 
-    async def show_statement(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show the billing statement for `period` and `member`, or download all statements with `format=csv`."""
-        period = request.query.get("period", "")
+        period, member = (form or request.query).get("period", ""), request.query.get("member", "")
         if request.query.get("format") == CSV:
             result = await admin.execute(request, ExportStatements(period))
             headers = {"Content-Disposition": 'attachment; filename="statements.csv"'}
             return web.Response(text=result.text, content_type="text/csv", headers=headers)
-        return await render(request, period, request.query.get("member", ""), "")
-
-    async def render(
-        request: web.Request, period: str, member: str, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
         statement = await admin.execute(request, GetStatement(period=period, member=member))
-        values = {
+        return {
             **asdict(statement),
-            "error_message": error_message,
             "previous_period": _shift_month(statement.first_month, -1),
             "next_period": _shift_month(statement.last_month, 1),
         }
-        return await admin.render_page(request, "admin/treasury_statement.html", lambda *_: values, status=status)
 
     async def mark_paid(request: web.Request, form: Form) -> web.StreamResponse:
         """Mark a member's monthly billing statement as paid (treasurer only).
 
         Form fields: `member`, `period`, `currency` and `expected_minor`.
         """
-        period, expected = form.get("period", ""), form.get("expected_minor", "")
-        if expected and not re.fullmatch("-?[0-9]{1,19}", expected):
-            raise InvalidInputError("'{text}' is not a number", text=expected[:40])
-        settlement = MarkStatementPaid(
-            member=form.get("member", ""),
-            period=period,
-            currency=form.get("currency", ""),
-            expected_minor=int(expected) if expected else None,
-        )
-        try:
-            await admin.execute(request, settlement)
-        except NodeError as error:
-            return await render(request, period, "", translate_message(error), 400)
-        return see_other(PATH, period=period, done="journal_entry_recorded")
+        settlement = parse_form(MarkStatementPaid, form)
+        await admin.execute(request, settlement)
+        return see_other(PATH, period=settlement.period, done=_JOURNAL_ENTRY_RECORDED)
 
-    async def set_account(request: web.Request, form: Form) -> web.StreamResponse:
-        """Set the co-op's bank account (treasurer only)."""
-        account = TreasuryBankAccount(*(form.get(name, "") for name in ("name", "iban", "bic")))
-        try:
-            await admin.execute(request, SetTreasuryAccount(account))
-        except NodeError as error:
-            return await render(request, "", "", translate_message(error), 400)
-        return see_other(PATH, done="journal_entry_recorded")
-
-    yield admin.form_route("/admin/treasury/account", set_account, SetTreasuryAccount)
-    yield admin.page_route(PATH, show_statement, ExportStatements)
-    yield admin.form_route(PATH, mark_paid, MarkStatementPaid)
+    page = AdminPage(admin, PATH, "admin/treasury_statement.html", load)
+    yield page.route(GetStatement)
+    yield page.form("", mark_paid, MarkStatementPaid)
+    set_account = create_handler(admin, SetTreasuryAccount, PATH, _JOURNAL_ENTRY_RECORDED, _parse_account)
+    yield admin.form_route("/admin/treasury/account", page.catch(set_account, refill=False), SetTreasuryAccount)
 
 
 def _shift_month(month: int, offset: int) -> str:
     """Add `offset` months to a YYYYMM number and format it for a URL: "2026-12"."""
     year, month_index = divmod(month // 100 * 12 + month % 100 - 1 + offset, 12)
     return f"{year:04}-{month_index + 1:02}"
+
+
+def _parse_account(form: Form) -> SetTreasuryAccount:
+    return SetTreasuryAccount(parse_form(TreasuryBankAccount, form))

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from aiohttp import web
 from markupsafe import Markup
-from msgspec.structs import asdict
 
 from coopnode.accounts import audit
 from coopnode.accounts.rpc_schemas import (
@@ -19,32 +18,26 @@ from coopnode.accounts.rpc_schemas import (
     SetSecondFactorPolicy,
     SetUser,
 )
-from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.permissions import Permission, Role
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.permissions import Role
 from coopnode.common.qr import render_qr_svg
 from coopnode.node.rpc_schemas import CreateLoginLink
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.pages import AdminPage
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 PATH, AUDIT_LOG_PATH = "/admin/users", "/admin/audit-log"
 ENTRIES_PER_PAGE, MAX_PAGE = 50, 1_000_000
 _AUDIT_FILTERS = ("actor", "channel", "q", "since", "sensitive")
+_USER_CHANGED = flash("user_changed", "Saved. The change applies at once.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for user management and the audit log."""
     node = admin.node
-
-    async def list_users(request: web.Request) -> web.StreamResponse:
-        """List the users, with forms to invite and change them."""
-        return await render(request, {}, FormErrors())
-
-    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        users = await admin.execute(request, ListUsers())
-        values = {**asdict(users), "form": form, "errors": errors}
-        return await admin.render_page(request, "admin/users.html", lambda *_: values, status=400 if errors else 200)
 
     async def render_invitation(request: web.Request, username: str) -> web.StreamResponse:
         link = await admin.execute(request, CreateLoginLink(username, is_invitation=True))
@@ -63,30 +56,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             with errors.catch("username"):
                 user = await admin.execute(request, AddUser(form.get("username", ""), role, "can_vote" in form))
                 return await render_invitation(request, user.username)
-        return await render(request, form, errors)
+        return await users.render(request, form, errors)
 
     async def change_user(request: web.Request, form: Form) -> web.StreamResponse:
         """Change a user's role and right to vote, or disable, enable, reset or remove them, as `action` says."""
         username, action = form.get("username", ""), form.get("action", "")
-        try:
-            if action == "reset":
-                if username == admin.get_user(request).username:
-                    raise InvalidInputError("Change your own credentials on your account page.")
-                return await render_invitation(request, (await admin.execute(request, ResetUser(username))).username)
-            if action == "remove":
-                await admin.execute(request, RemoveUser(username))
-            elif action in ("disable", "enable"):
-                await admin.execute(request, SetUser(username, is_disabled=action == "disable"))
-            else:
-                await admin.execute(request, SetUser(username, _parse_role(form), "can_vote" in form))
-        except NodeError as error:
-            return await render(request, {}, FormErrors({"": error.message}))
-        return see_other(PATH, done="user_changed")
-
-    async def set_second_factor_policy(request: web.Request, form: Form) -> web.StreamResponse:
-        """Require a second factor of all users, or stop requiring it."""
-        await admin.execute(request, SetSecondFactorPolicy("is_required" in form))
-        return see_other(PATH, done="user_changed")
+        if action == "reset":
+            if username == admin.get_user(request).username:
+                raise InvalidInputError("Change your own credentials on your account page.")
+            return await render_invitation(request, (await admin.execute(request, ResetUser(username))).username)
+        if action == "remove":
+            await admin.execute(request, RemoveUser(username))
+        elif action in ("disable", "enable"):
+            await admin.execute(request, SetUser(username, is_disabled=action == "disable"))
+        else:
+            await admin.execute(request, SetUser(username, _parse_role(form), "can_vote" in form))
+        return see_other(PATH, done=_USER_CHANGED)
 
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
         """Show the audit log. Query parameters: `actor`, `channel`, `q`, `since`, `sensitive`, `page`."""
@@ -104,10 +89,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             request, "admin/audit_log.html", lambda *_: values, status=400 if errors else 200
         )
 
-    yield admin.page_route(PATH, list_users, ListUsers)
-    yield admin.form_route(PATH, invite_user, Permission.USERS_WRITE, fresh=True)
-    yield admin.form_route(f"{PATH}/change", change_user, Permission.USERS_WRITE, fresh=True)
-    yield admin.form_route(f"{PATH}/second-factor", set_second_factor_policy, SetSecondFactorPolicy)
+    users = AdminPage(admin, PATH, "admin/users.html", ListUsers)
+    yield users.route(ListUsers)
+    yield users.form("/change", change_user, SetUser, refill=False)
+    yield users.button("/second-factor", SetSecondFactorPolicy, _USER_CHANGED)
+    yield admin.form_route(PATH, invite_user, AddUser)
     yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, ListAuditEntries)
 
 

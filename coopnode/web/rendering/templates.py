@@ -42,6 +42,7 @@ from coopnode.web.hooks import page_frame
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
+from coopnode.web.rendering.flash import get_flash_message
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.rendering.panels import PanelPage, render_panels
@@ -259,6 +260,7 @@ async def render_page(
             "branding": read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER)),
             "node": node.context.config.name,
             "site": node.context.config.public_url.rstrip("/") or node.url,
+            "done": get_flash_message(request.query.get("done", "")) if is_logged_in else "",
             "request_path": request.path,
             "request_query": request.rel_url.raw_query_string,
             "own_member_id": node.context.member_id.hex(),
@@ -320,6 +322,7 @@ def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any
         "frame": None,
         "panel_page": None,
         "module_pages": lambda _section: [],
+        "errors": {},
         "is_logged_in": False,
         "can": lambda _name: False,
         "language": i18n.get_locale(),

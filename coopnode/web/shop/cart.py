@@ -27,6 +27,7 @@ from coopnode.sales.schemas import (
     SellerCartSchema,
 )
 from coopnode.storage import Transaction
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
@@ -80,7 +81,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
                 "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
-                "error_message": error_message,
+                "errors": FormErrors.of(error_message),
             }
 
         return mark_no_store(

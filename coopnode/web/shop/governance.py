@@ -21,7 +21,6 @@ from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
 from coopnode.treasury.payouts import get_spending_cover
 from coopnode.web.admin import governance as governance_admin
-from coopnode.web.admin.auth import get_flash_message
 from coopnode.web.api import catalog, governance
 from coopnode.web.rendering.filters import render_message
 from coopnode.web.rendering.templates import get_visitor, has_permission, render_page
@@ -75,7 +74,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "ballot_form": governance_admin.build_ballot_form(tx, node.context, views.governance, proposal_id),
                 "cover": get_spending_cover(tx, node.context, views.governance.require_proposal(proposal_id)),
                 "liveness": liveness.build_report(tx, node.context, connected),
-                "done": get_flash_message(request.query.get("done", "")),
             }
 
         return await render_page(node, cache, request, "shop/proposal.html", build)

@@ -36,6 +36,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.web.admin.auth import AdminAuth, read_form
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.frames import get_referral
@@ -109,7 +110,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "retention_days": node.context.config.guest_retention_days,
                 "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout.hash_access_token(access_token))
                 is EmailConsent.PENDING,
-                "error_message": error_message,
+                "errors": FormErrors.of(error_message),
             }
 
         response = mark_no_store(
@@ -244,7 +245,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def render_verification(request: web.Request, order: Json | None, error_message: str) -> web.Response:
         def build(*_unused: object) -> Json:
-            return {"order": order, "error_message": error_message}
+            return {"order": order, "errors": FormErrors.of(error_message)}
 
         return mark_no_store(
             await render_page(

@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterator
 
 from aiohttp import web
 
-from coopnode.common.errors import NodeError
-from coopnode.common.i18n import translate_message
-from coopnode.common.permissions import Permission
-from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
@@ -26,64 +21,40 @@ from coopnode.modules.bank.direct_debits.rpc_schemas import (
 from coopnode.sales.payments.pain import MEDIA_TYPE
 from coopnode.treasury import reports
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form, read_integer
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 
 PATH = "/admin/treasury/direct-debit"
-
-
-def _get_fields(form: Form, *names: str) -> list[str]:
-    return [form.get(name, "") for name in names]
-
-
-def _parse_collection(form: Form) -> CollectStatements:
-    count = form.get("file_count", "")
-    expected = int(count) if count.isascii() and count.isdigit() and len(count) < 6 else None
-    return CollectStatements(
-        form.get("period", ""), form.get("date", ""), tuple(form.get("again", "").split()), expected
-    )
-
-
-_ACTIONS: dict[str, Callable[[Form], RpcRequest[Any]]] = {
-    "grant": lambda form: GrantMandate(*_get_fields(form, "creditor", "account_holder", "iban", "bic", "treasurer")),
-    "revoke": lambda _: RevokeMandate(),
-    "setup": lambda form: RequestMandates(
-        CreditorSettings(*_get_fields(form, "creditor_id", "creditor_name", "creditor_iban", "creditor_bic"))
-    ),
-    "collect": _parse_collection,
-}
+_DIRECT_DEBIT_GRANT = flash("direct_debit_grant", "Your mandate has been sent to the treasurer.")
+_DIRECT_DEBIT_REVOKE = flash(
+    "direct_debit_revoke",
+    "Mandate revoked. To stop a debit that is already announced, contact the treasurer or your bank.",
+)
+_DIRECT_DEBIT_SETUP = flash("direct_debit_setup", "Saved. The members have been asked for a mandate.")
+_DIRECT_DEBIT_COLLECT = flash(
+    "direct_debit_collect", "The members have been notified. Download the file and upload it to the bank."
+)
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the direct debit routes."""
 
-    async def show_direct_debits(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show this member's mandate and, to the treasurer, what can be collected for `period`."""
-        return await render(request, {}, "")
-
-    async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
         is_treasurer = await admin.node.read(reports.is_treasurer, admin.node.context)
         period = form.get("period") or request.query.get("period", "")
-        values: Json = {
-            "own": await admin.execute(request, GetMandate()),
-            "plan": None,
-            "notice_days": MIN_NOTICE_DAYS,
-            "form": form,
-            "error_message": error_message,
-        }
+        values: Json = {"own": await admin.execute(request, GetMandate()), "plan": None, "notice_days": MIN_NOTICE_DAYS}
         if is_treasurer:
             values["plan"] = await admin.execute(request, GetCollectionPlan(period))
-        return await admin.render_page(
-            request, "admin/direct_debits.html", lambda *_: values, status=400 if error_message else 200
-        )
+        return values
 
-    async def submit(request: web.Request, form: Form) -> web.StreamResponse:
-        """Give or revoke a mandate, request mandates, or collect a month's statements."""
-        action = request.match_info["action"]
-        try:
-            await admin.execute(request, _ACTIONS[action](form))
-        except NodeError as error:
-            return await render(request, form, translate_message(error))
-        return see_other(PATH, period=form.get("period", ""), done=f"direct_debit_{action}")
+    async def collect(request: web.Request, form: Form) -> web.StreamResponse:
+        """Collect a month's statements."""
+        collection = parse_form(CollectStatements, form, expected_file_count=read_integer(form, "file_count"))
+        await admin.execute(request, collection)
+        return see_other(PATH, period=collection.period, done=_DIRECT_DEBIT_COLLECT)
 
     async def download_file(request: web.Request) -> web.StreamResponse:
         """Download the direct debit file with the given `id`."""
@@ -91,6 +62,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         headers = {"Content-Disposition": f'attachment; filename="direct-debits-{file.file_id}.xml"'}
         return web.Response(text=file.xml, content_type=MEDIA_TYPE, headers=headers)
 
-    yield admin.page_route(PATH, show_direct_debits, GetMandate)
+    page = AdminPage(admin, PATH, "admin/direct_debits.html", load)
+    yield page.route(GetMandate)
+    yield page.action("/grant", GrantMandate, _DIRECT_DEBIT_GRANT, _parse_mandate)
+    yield page.action("/revoke", RevokeMandate, _DIRECT_DEBIT_REVOKE)
+    yield page.action("/setup", RequestMandates, _DIRECT_DEBIT_SETUP, _parse_creditor)
+    yield page.form("/collect", collect, CollectStatements)
     yield admin.page_route(f"{PATH}/file", download_file, GetDirectDebitFile)
-    yield admin.form_route(f"{PATH}/{{action:{'|'.join(_ACTIONS)}}}", submit, Permission.TREASURY_WRITE)
+
+
+def _parse_mandate(form: Form) -> GrantMandate:
+    return parse_form(GrantMandate, form, creditor_id=form.get("creditor", ""))
+
+
+def _parse_creditor(form: Form) -> RequestMandates:
+    values = (form.get(f"creditor_{name}", "") for name in ("id", "name", "iban", "bic"))
+    return RequestMandates(CreditorSettings(*values))

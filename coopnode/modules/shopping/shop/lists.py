@@ -24,7 +24,8 @@ from coopnode.modules.shopping.match_models import LineMatch, LinePreference
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.service import ShoppingService
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import AdminAuth, get_flash_message
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import render_page
@@ -53,7 +54,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": "", "error_message": "", "shared_link_action": PATH},
+            lambda *_unused: {"text": "", "shared_link_action": PATH},
         )
 
     async def show_matches(request: web.Request) -> web.Response:
@@ -77,7 +78,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 cache,
                 request,
                 "shop/shopping_list.html",
-                lambda *_unused: {"text": text, "error_message": error_message, "shared_link_action": PATH},
+                lambda *_unused: {"text": text, "errors": FormErrors.of(error_message), "shared_link_action": PATH},
                 status=400,
             )
 
@@ -116,8 +117,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            rfq_page = catalog_api.get_rfq_page(node, tx, catalog, RFQS_PER_PAGE, offset, help_last=True)
-            return rfq_page | {"done": get_flash_message(request.query.get("done", ""))}
+            return catalog_api.get_rfq_page(node, tx, catalog, RFQS_PER_PAGE, offset, help_last=True)
 
         return await render_page(node, cache, request, "admin/rfqs.html", build)
 

@@ -30,6 +30,7 @@ from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
@@ -121,7 +122,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": "", "error_message": "", "shared_link_action": PATH},
+            lambda *_unused: {"text": "", "shared_link_action": PATH},
         )
 
     async def show_plan(request: web.Request) -> web.Response:
@@ -161,7 +162,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": text, "error_message": message, "shared_link_action": "/list"},
+            lambda *_unused: {"text": text, "errors": FormErrors.of(message), "shared_link_action": "/list"},
             status=400,
         )
 

@@ -25,6 +25,7 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
 )
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import REMOVED, flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     read_posted_form,
@@ -132,10 +133,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 line = _parse_number(form["line"]) if "line" in form else None
                 await admin.execute(request, RemovePriceList(name, line, _parse_number(form.get("updated_at_ms", ""))))
                 if line is None:
-                    return see_other(PATH, done="gone")
+                    return see_other(PATH, done=REMOVED)
         except NodeError as error:
             return await render_list(request, name, form, error)
-        return see_other(LIST_PATH, name=name, done="price_list_saved")
+        return see_other(LIST_PATH, name=name, done=flash("price_list_saved", "Saved. The change applies at once."))
 
     async def download_price_list(request: web.Request) -> web.StreamResponse:
         """Download the list `name` as CSV. With `seller`, it is one that this member has received."""

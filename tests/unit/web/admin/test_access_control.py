@@ -74,7 +74,8 @@ ACCESS = {
     "/admin/invoice-settings": ("OMA", "OMA"),
     "/admin/treasury": ("OMA", "OMA"),
     "/admin/treasury/account": ("", "O!"),
-    "/admin/treasury/direct-debit/{action}": ("", "O!"),
+    "/admin/treasury/direct-debit/grant": ("", "O!"),
+    "/admin/treasury/direct-debit/setup": ("", "O!"),
     # Purchasing
     "/admin/shopping-lists": ("OMA", "OM"),
     "/admin/suppliers": ("OMA", "OM"),

@@ -1,0 +1,25 @@
+"""Messages that a page shows after a redirect. The URL carries only a key, so a link cannot put text on a page."""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import translate_message
+
+_TEXTS: dict[str, str] = {}
+
+
+def flash(key: str, text: str) -> str:
+    """Define a message and return its key, for the query parameter `done`. *text* is extracted for translation."""
+    _TEXTS[key] = text
+    return key
+
+
+def get_flash_message(key: str) -> str:
+    """Return a message in the current locale, or "" for an unknown key. Templates have it as `done`."""
+    return translate_message(_TEXTS.get(key, ""))
+
+
+SAVED = flash("saved", "Saved. The change is now visible to buyers.")
+REMOVED = flash("gone", "Removed.")
+ORDER_UPDATED = flash("order_updated", "Done. The other party will be notified.")
+PROPOSED = flash("proposed", "Proposal submitted. It is now visible to the other members.")
+AWAITING_BLOCK = flash("awaiting_block", "Submitted. The co-op usually records it within seconds.")
