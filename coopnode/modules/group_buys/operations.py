@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any
 
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
@@ -35,6 +34,7 @@ from coopnode.modules.group_buys.rpc_schemas import (
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_VALUE_BYTES
+from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
 from coopnode.protocol.orders.models import compute_quote_total
@@ -205,7 +205,7 @@ def _find_group_buy(
 
 
 def _build_product(
-    context: NodeContext, terms: SellerTerms, draft: GroupBuyProductDraft, destination: dict[str, Any]
+    context: NodeContext, terms: SellerTerms, draft: GroupBuyProductDraft, destination: RequestBody
 ) -> tuple[GroupBuyProduct, str]:
     """Return a product of a new group buy and its currency. Raises InvalidInputError or NotFoundError."""
     listing = terms.get_listing(draft.sku) if context.require_membership().roster.can_sell(terms.member_id) else None
@@ -227,10 +227,8 @@ def _build_product(
     if draft.max_piece_price.strip():
         price_minor = parse_price_input(draft.max_piece_price, listing["currency"])
     else:
-        request, buyer = (
-            {"items": [[draft.sku, min_quantity]], **destination},
-            terms.get_discount_buyer(context.member_id),
-        )
+        request: RequestBody = {"items": [[draft.sku, min_quantity]], **destination}
+        buyer = terms.get_discount_buyer(context.member_id)
         price_minor = _compute_piece_price(compute_quote(terms, request, lambda _: None, buyer), min_pieces)
     title = " ".join(draft.title.split() or listing["title"].split())
     terms_of_sale = draft.sku, title, price_minor, draft.pieces_per_unit, min_quantity
@@ -239,7 +237,7 @@ def _build_product(
 
 def _compute_piece_price(draft: QuoteDraft, pieces: int) -> int:
     """Return a quote's price per piece, rounded up, including shipping if the seller ships."""
-    quote_body: dict[str, Any] = {"lines": draft.lines, "shipping_methods": draft.shipping_methods}
+    quote_body = draft.to_body(0, None)
     method_index = min(
         range(len(draft.shipping_methods)),
         key=lambda index: draft.shipping_methods[index]["kind"] == ShippingKind.PICKUP,

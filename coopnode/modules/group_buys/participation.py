@@ -16,6 +16,7 @@ from coopnode.modules.group_buys import queries, service
 from coopnode.modules.group_buys.queries import GroupBuyEntry
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuyStatus
 from coopnode.protocol.orders.models import OrderState
@@ -58,7 +59,10 @@ def set_share(
         if after[sku] > left:
             raise InvalidInputError("Only {count} units of {title} are left.", count=left, title=product.title)
     items = list((+after).items())
-    fields = {GROUP_BUY: entry.key, "max_prices": [products[sku].max_piece_price_minor for sku, _ in items]}
+    fields: RequestBody = {
+        GROUP_BUY: entry.key,
+        "max_prices": [products[sku].max_piece_price_minor for sku, _ in items],
+    }
     if is_organizer:
         own = tuple(replace(product, organizer_pieces=after[sku]) for sku, product in products.items())
         service.update_claims(mailbox, entry.key, replace(group_buy, products=own), before, after)

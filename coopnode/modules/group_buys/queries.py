@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import hashlib
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import cast
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -21,6 +21,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY, GroupBuy
 from coopnode.protocol.orders.models import OrderState, sum_by_sku
@@ -73,10 +74,10 @@ def get_pieces(request: DirectMessage | None) -> Counter[str]:
     return Counter({sku: int(pieces) for sku, pieces in sum_by_sku(request.body["items"] if request else ()).items()})
 
 
-def get_initial_request(order: OrderState) -> Mapping[str, Any]:
+def get_initial_request(order: OrderState) -> RequestBody:
     """Return the body of the quote request that started an order, or {} if that request was invalid."""
     first = order.history[0]
-    return first.message.body if first.reason is None else {}
+    return cast("RequestBody", first.message.body) if first.reason is None else {}
 
 
 def get_group_buy_checkout_id(order: OrderState, side: OrderSide) -> bytes | None:

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -38,6 +38,7 @@ from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.bodies import EventBody, LineChange, QuoteBody, QuotedShipping, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import (
     FOR_GROUP_BUY,
@@ -211,7 +212,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
     purchase = _find_bulk_order(mailbox, key)
     if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
         order = load_order(mailbox, purchase.thread_id)
-        body = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
+        body: EventBody = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
@@ -225,13 +226,12 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
             )
 
 
-def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[str, Any]]:
+def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str, Any]]:
     """Return this member's location and contact details for an order, taken from their profile."""
     value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
     profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
     contact: dict[str, Any] = {name: profile[name] for name in ("name", "phone") if name in profile}
-    destination: dict[str, Any] = {name: profile[name] for name in ("country", "place") if name in profile}
-    return destination, contact
+    return cast("RequestBody", select_fields(profile, "country", "place")), contact
 
 
 # Bulk order
@@ -353,9 +353,9 @@ def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Produc
     changes = []
     for number, line in enumerate(share.order.lines):
         part = parts.get(line.quoted["sku"], ProductCost())
-        change: dict[str, Any] = {
+        change: LineChange = {
             "line": number,
-            "quantity": min(line.supplied, max(part.pieces + line.returned, line.fulfilled)),
+            "quantity": encode_decimal(min(line.supplied, max(part.pieces + line.returned, line.fulfilled))),
         }
         if part.goods_minor < compute_line_amount(line.quoted, part.pieces) - ROUNDING_MINOR:
             change["price"] = get_price(line.quoted) | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
@@ -365,7 +365,9 @@ def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Produc
         return
     fee_minor = (draft.shipping_method or {})["fee_minor"]
     kept = {line.quoted["sku"]: line.quantity for line in draft.total.lines}
-    excess_minor = max(0, draft.total.total_minor - get_price_limit_minor(share.request.body, kept))
+    excess_minor = max(
+        0, draft.total.total_minor - get_price_limit_minor(cast("RequestBody", share.request.body), kept)
+    )
     fee_minor = max(0, min(fee_minor - excess_minor, sum(part.shipping_minor for part in parts.values())))
     draft = drafts.set_shipping_fee(draft, {"fee_minor": fee_minor})
     if (body := drafts.build_event(share.order, draft, DIVIDED_AGAIN_MESSAGE.id)) is not None:
@@ -374,19 +376,19 @@ def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Produc
 
 def _build_share_quote(
     mailbox: MessageBox, group_buy: GroupBuy, purchase: OrderState, parts: Mapping[str, ProductCost]
-) -> dict[str, Any]:
+) -> QuoteBody:
     """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
     assert purchase.quote is not None, "a purchase always has a quote"
     quoted = {line.quoted["sku"]: line.quoted for line in purchase.lines if not is_deposit(line.quoted)}
     lines = [
-        {name: quoted[product.sku][name] for name in _TAX_FIELDS if name in quoted[product.sku]}
+        select_fields(quoted[product.sku], *_TAX_FIELDS)
         | {"sku": product.sku, "title": product.title, "quantity": part.pieces}
         | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
         for product in group_buy.products
         if (part := parts.get(product.sku))
     ]
     fee_minor = sum(part.shipping_minor for part in parts.values())
-    method = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
+    method: QuotedShipping = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:
         method["location"] = group_buy.pickup_location
     roster = mailbox.context.require_membership().roster

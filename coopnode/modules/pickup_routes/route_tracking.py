@@ -6,15 +6,12 @@ price and the status. These functions depend on state alone and are safe to repe
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
-from coopnode.common.schemas import Json
 from coopnode.modules.pickup_routes import CARRIER_DROPPED, NOTHING_TO_COLLECT, STOP_DROPPED, service
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.bodies import EventBody, PickupReport, RequestBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind, PickupStatus, ShipmentStatus
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
@@ -65,9 +62,9 @@ def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> No
     """As the buyer, tell the carrier what has changed at the stops, and cancel the delivery if none is left."""
     stops = _load_stop_orders(mailbox, thread_id, route)
     if route.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
-        body = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED.id}
+        body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": CARRIER_DROPPED.id}
         for stop_id, stop in stops.items():
-            is_told = any(event.message.body == body for event in stop.history)
+            is_told = any(event.body == body for event in stop.history)
             if not is_told and _get_status(stop) in (PickupStatus.PREPARING, PickupStatus.READY):
                 _send(mailbox, stop_id, stop, body)
     if route.status not in _ACTIVE or not stops:
@@ -79,7 +76,7 @@ def report_stops(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> No
         _send(mailbox, thread_id, route, {"event": OrderEventKind.UPDATE_PICKUPS.value, "pickups": pickups})
 
 
-def build_carrier_event(mailbox: MessageBox, route: OrderState) -> Json | None:
+def build_carrier_event(mailbox: MessageBox, route: OrderState) -> EventBody | None:
     """Return the carrier's next automatic event: a lower price, the departure, or the completion of the delivery."""
     pickups = get_pickups(route)
     remaining = [row for row in pickups if row["status"] != PickupStatus.CANCELED]
@@ -115,7 +112,7 @@ def _compute_reduced_price(mailbox: MessageBox, route: OrderState, members: set[
     )
     if not before or not after:
         return agreed_minor * len(stops) // len(request["stops"])
-    return max(0, agreed_minor - int(before[0]["unit_price_minor"] - after[0]["unit_price_minor"]))
+    return max(0, agreed_minor - int(before[0]["unit_price_minor"]) + int(after[0]["unit_price_minor"]))
 
 
 def _load_stop_orders(mailbox: MessageBox, thread_id: bytes, route: OrderState) -> dict[bytes, OrderState]:
@@ -144,16 +141,23 @@ def _get_status(order: OrderState) -> PickupStatus:
     return PickupStatus.READY if is_waiting and order.status is OrderStatus.SHIPPED else PickupStatus.COLLECTED
 
 
-def _describe_stop(order: OrderState) -> Json:
+def _describe_stop(order: OrderState) -> PickupReport:
     goods = [
         [line.quoted["title"][: MAX_TITLE_BYTES // 4], encode_decimal(line.supplied)]
         for line in order.lines
         if line.supplied and not is_deposit(line.quoted)
     ]
-    fields = {"goods": goods[:MAX_LISTED_GOODS], "date": (order.placement or {}).get("delivery_date")}
-    stop = {"member": get_party_member_id(order.seller), "number": order.number, "status": _get_status(order).value}
-    return stop | {name: value for name, value in fields.items() if value}
+    stop: PickupReport = {
+        "member": get_party_member_id(order.seller),
+        "number": order.number,
+        "status": _get_status(order).value,
+    }
+    if goods:
+        stop["goods"] = goods[:MAX_LISTED_GOODS]
+    if day := (order.placement or {}).get("delivery_date"):
+        stop["date"] = day
+    return stop
 
 
-def _send(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
+def _send(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: EventBody | RequestBody) -> None:
     mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.seller], seat=order.buyer[-1])

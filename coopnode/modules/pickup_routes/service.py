@@ -6,7 +6,7 @@ members. See protocol/spec/orders.md.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,6 +18,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_TITLE_BYTES, STREAM_PUBLIC
+from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
 from coopnode.sales.orders.quotes import UNKNOWN_SKU, QuoteDraft
 from coopnode.storage import Transaction
@@ -157,7 +158,7 @@ def _parse_record(collection: str, key: bytes, value: bytes | None) -> RecordBod
         return {}
 
 
-def quote_pickup_route(tx: Transaction, context: NodeContext, request: Mapping[str, Any]) -> QuoteDraft:
+def quote_pickup_route(tx: Transaction, context: NodeContext, request: RequestBody) -> QuoteDraft:
     """Quote one of this member's pickup routes for the requested `stops`. The quote is empty if no route fits."""
     name, location = request["items"][0][0], request.get("place")
     terms = next((candidate for candidate in load_route_terms(tx, context.member_id) if candidate.name == name), None)
@@ -171,13 +172,13 @@ def quote_pickup_route(tx: Transaction, context: NodeContext, request: Mapping[s
         return QuoteDraft("", (), ((name, UNKNOWN_SKU),), ())
     cost_minor = terms.compute_cost(len(stops), find_shortest_route(terms.start, locations, buyer)[0])
     title = f"{name}: {', '.join(profile['name'] for profile in profiles.values())}"
-    line: RecordBody = {
+    line: QuoteLine = {
         "sku": name,
         "title": title[: MAX_TITLE_BYTES // 4],
         "quantity": 1,
         "unit_price_minor": cost_minor,
     }
-    method: RecordBody = {"name": name, "kind": ShippingKind.HUB.value, "fee_minor": 0}
+    method: QuotedShipping = {"name": name, "kind": ShippingKind.HUB.value, "fee_minor": 0}
     if "tax_bp" in terms.record:
         line["tax_bp"] = terms.record["tax_bp"]
     if "days" in terms.record:

@@ -62,7 +62,7 @@ def build_answer_form(terms: SellerTerms, order: OrderState, offer: SellerOffer 
         if line["sku"] in positions and not line.get("deposit"):
             number, is_listed = positions[line["sku"]] + 1, terms.get_listing(line["sku"]) is not None
             form[f"quantity{number}"] = str(line["quantity"])
-            form[f"price{number}"] = format_amount(line["unit_price_minor"], offer.currency)
+            form[f"price{number}"] = format_amount(decode_decimal(line["unit_price_minor"]), offer.currency)
             form[f"sku{number}"] = line["sku"] if is_listed else ""
             form[f"tax{number}"] = "" if is_listed else f"{decode_decimal(line.get('tax_bp', 0)) / 100:g}"
     return form

@@ -35,6 +35,7 @@ from coopnode.modules.stripe.models import (
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import payments
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.payments import recording, status
@@ -129,7 +130,7 @@ class StripeReconciler:
                 order.currency,
                 self._get_return_url(order),
             )
-        body = {
+        body: EventBody = {
             "event": OrderEventKind.PAYMENT_LINK.value,
             "amount_minor": session.amount_minor,
             "payment_id": session.session_id,

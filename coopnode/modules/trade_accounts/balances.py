@@ -17,6 +17,7 @@ from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccount
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import MAX_OPEN_INVOICES, AccountStatus, TradeMessageType
@@ -76,7 +77,7 @@ def grant_credit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     return True
 
 
-def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> Json | None:
+def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> EventBody | None:
     """Return the event that pays an accepted order from prepaid credit, or returns credit that it no longer needs."""
     row = tx.table(TradeAccountTable).get_order(thread_id)
     account = (

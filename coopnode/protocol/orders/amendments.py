@@ -12,7 +12,8 @@ from decimal import Decimal
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_ORDER_LINES
-from coopnode.protocol.orders.models import EventBody, OrderAmendment, OrderLine, OrderState, replace_price
+from coopnode.protocol.orders.bodies import EventBody, LinePrice
+from coopnode.protocol.orders.models import OrderAmendment, OrderLine, OrderState, replace_price
 from coopnode.protocol.orders.quantities import check_deposits
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included
 
@@ -93,13 +94,10 @@ def get_max_quantity(line: OrderLine) -> Quantity:
     return max(line.supplied, decode_decimal(Decimal(max_milli).scaleb(-3)))
 
 
-def is_price_raised(before: EventBody, after: EventBody) -> bool:
+def is_price_raised(before: LinePrice, after: LinePrice) -> bool:
     """Return whether a line's unit price has risen or its allowance has fallen."""
-    old_price, new_price, old_allowance, new_allowance = (
-        decode_decimal(line.get(name, 0))
-        for name in ("unit_price_minor", "allowance_minor")
-        for line in (before, after)
-    )
+    old_price, new_price = (decode_decimal(line.get("unit_price_minor", 0)) for line in (before, after))
+    old_allowance, new_allowance = (decode_decimal(line.get("allowance_minor", 0)) for line in (before, after))
     return new_price > old_price or new_allowance < old_allowance
 
 

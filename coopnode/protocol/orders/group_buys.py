@@ -12,16 +12,17 @@ from dataclasses import MISSING, astuple, dataclass, fields
 from enum import StrEnum
 from fractions import Fraction
 from itertools import count
-from typing import Any
+from typing import Any, Final
 
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.decimals import ExactNumber, round_half_up, round_to_places
+from coopnode.protocol.orders.bodies import QuoteBody, RequestBody
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, sum_by_sku
 from coopnode.protocol.orders.totals import OrderTotal
 
-GROUP_BUY = "group_buy"
+GROUP_BUY: Final = "group_buy"
 """The `request_quote` field that marks an order as a share of a group buy."""
-FOR_GROUP_BUY = "for_group_buy"
+FOR_GROUP_BUY: Final = "for_group_buy"
 """The `request_quote` field that marks the organizer's order with the seller."""
 ROUNDING_MINOR = 1
 """By how much a share may exceed its exact cost per product, because goods and shipping are rounded separately."""
@@ -179,13 +180,13 @@ def compute_piece_price(cost: ProductCost) -> ExactNumber:
     return next(price for price in prices if round_half_up(Fraction(price) * cost.pieces) == cost.goods_minor)
 
 
-def get_price_limit_minor(request: Mapping[str, Any], pieces: Mapping[str, ExactNumber]) -> int:
+def get_price_limit_minor(request: RequestBody, pieces: Mapping[str, ExactNumber]) -> int:
     """Return the most that a participant agreed to pay for *pieces* by SKU, given their request."""
     prices = dict(zip((sku for sku, _ in request["items"]), request.get("max_prices", ()), strict=False))
     return sum(int(number * prices.get(sku, 0)) + ROUNDING_MINOR for sku, number in pieces.items() if number)
 
 
-def is_quote_within_limit(request: Mapping[str, Any], quote: Mapping[str, Any]) -> bool:
+def is_quote_within_limit(request: RequestBody, quote: QuoteBody) -> bool:
     """Return whether the quote for a share is within a request: no other products, more pieces or higher prices."""
     requested = sum_by_sku(request["items"])
     quoted = sum_by_sku((line["sku"], line["quantity"]) for line in quote["lines"])

@@ -10,9 +10,10 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 
-from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
+from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.orders.models import EventBody, InvoicedItem, OrderInvoice, OrderState, get_price, replace_price
+from coopnode.protocol.orders.bodies import EventBody, LinePrice, LineTax, QuotedShipping, TaxFields, select_fields
+from coopnode.protocol.orders.models import InvoicedItem, OrderInvoice, OrderState, get_price, replace_price
 from coopnode.protocol.orders.quantities import add_quantities, select_quantities
 from coopnode.protocol.orders.totals import PricedItem, TaxCategory, compute_total, get_tax_rate, is_tax_included
 
@@ -91,7 +92,7 @@ def list_invoices_to_credit(order: OrderState) -> list[OrderInvoice]:
     ]
 
 
-def is_repriced(invoiced: EventBody, current: EventBody) -> bool:
+def is_repriced(invoiced: LinePrice, current: LinePrice) -> bool:
     """Return whether a line's price has changed in a way that needs a new invoice, and not just a credit note."""
     (old_price, old_allowance), (price, allowance) = _get_terms(invoiced), _get_terms(current)
     return price != old_price or allowance < old_allowance
@@ -111,11 +112,11 @@ def _is_fee_outdated(order: OrderState, invoice: OrderInvoice) -> bool:
     return _get_fee(invoice.open_shipping) != _get_fee(order.shipping_method)
 
 
-def _get_terms(price: EventBody) -> tuple[ExactNumber, ExactNumber]:
+def _get_terms(price: LinePrice) -> tuple[ExactNumber, ExactNumber]:
     return decode_decimal(price["unit_price_minor"]), decode_decimal(price.get("allowance_minor", 0))
 
 
-def _get_fee(method: EventBody | None) -> tuple[int, bool]:
+def _get_fee(method: QuotedShipping | None) -> tuple[int, bool]:
     return (0, True) if method is None else (method["fee_minor"], is_tax_included(method))
 
 
@@ -124,7 +125,7 @@ def _build_document(
     body: EventBody,
     message_id: bytes,
     items: Sequence[InvoicedItem],
-    shipping: EventBody | None,
+    shipping: QuotedShipping | None,
     reduced: Sequence[InvoicedItem] = (),
 ) -> OrderInvoice:
     if any(issued.number == body["number"] for issued in (*order.invoices, *order.credit_notes)):
@@ -153,7 +154,7 @@ def _price_reduction(order: OrderState, item: InvoicedItem) -> PricedItem:
     """Return the increase in an invoiced item's allowance as one unit of a line with the item's tax."""
     quoted = order.lines[item.line].quoted
     before, after = (compute_total([line]).lines[0] for line in (_to_priced_item(order, item), (quoted, item.quantity)))
-    price = {"unit_price_minor": after.allowance_minor - before.allowance_minor}
+    price: LinePrice = {"unit_price_minor": after.allowance_minor - before.allowance_minor}
     return replace_price(quoted, price) | {"base_quantity": 1, "tax_included": True}, 1
 
 
@@ -164,7 +165,13 @@ def _price_open_items(order: OrderState) -> int:
         for item in invoice.open_items:
             quantities[item.line, *_get_terms(item.price)] += item.quantity
     lines = (
-        (replace_price(order.lines[line].quoted, {"unit_price_minor": price, "allowance_minor": allowance}), quantity)
+        (
+            replace_price(
+                order.lines[line].quoted,
+                {"unit_price_minor": encode_decimal(price), "allowance_minor": encode_decimal(allowance)},
+            ),
+            quantity,
+        )
         for (line, price, allowance), quantity in sorted(quantities.items())
     )
     shipping = next((invoice.open_shipping for invoice in order.invoices if invoice.open_shipping), None)
@@ -176,14 +183,14 @@ def _absorb_rounding(document: OrderInvoice, total_minor: int) -> OrderInvoice:
     return replace(document, total=replace(document.total, rounding_minor=total_minor - document.total.gross_minor))
 
 
-def _state_taxes(order: OrderState, taxes: Sequence[EventBody]) -> OrderState:
+def _state_taxes(order: OrderState, taxes: Sequence[LineTax]) -> OrderState:
     """Set the tax of lines that were quoted without any. Their prices count as gross, so the total stays as agreed."""
     lines = list(order.lines)
     for stated in taxes:
         number = stated["line"]
         if number >= len(lines) or get_tax_rate(lines[number].quoted).category is not TaxCategory.UNKNOWN:
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {number} does not exist or already has a tax")
-        fields = {name: stated[name] for name in ("exemption_reason", "tax_bp", "tax_category") if name in stated}
+        fields: TaxFields = select_fields(stated, "exemption_reason", "tax_bp", "tax_category")
         lines[number] = replace(lines[number], quoted={**lines[number].quoted, **fields, "tax_included": True})
     updated = replace(order, lines=tuple(lines))
     if updated.total.total_minor != order.total.total_minor:

@@ -7,18 +7,28 @@ derived from them. See protocol/spec/orders.md.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders.bodies import (
+    EventBody,
+    LinePrice,
+    QuoteBody,
+    QuotedPayment,
+    QuotedShipping,
+    QuoteLine,
+    RequestBody,
+    omit_fields,
+    select_fields,
+)
 from coopnode.protocol.orders.events import PRICE_FIELDS, OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.totals import OrderTotal, PricedItem, compute_total, is_deposit, list_quoted_lines
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 
-EventBody = Mapping[str, Any]
 EXPORT = "G"
 """UNCL 5305 tax category for goods that leave the EU."""
 
@@ -27,7 +37,7 @@ EXPORT = "G"
 class OrderLine:
     """A line of the current quote with its fulfillment quantities."""
 
-    quoted: EventBody
+    quoted: QuoteLine
     """As quoted, except for the price fields that an amendment has replaced."""
     ordered: Quantity = 0
     """The quantity that the buyer has agreed to."""
@@ -82,7 +92,7 @@ class InvoicedItem:
 
     line: int
     quantity: Quantity
-    price: EventBody
+    price: LinePrice
     """The line's PRICE_FIELDS."""
 
 
@@ -116,7 +126,7 @@ class OrderInvoice:
     """For a credit note, the lines for which it credits an allowance that was granted after the invoice."""
     open_items: tuple[InvoicedItem, ...] = ()
     """For an invoice, what its credit notes have left of its lines."""
-    open_shipping: EventBody | None = None
+    open_shipping: QuotedShipping | None = None
     """For an invoice, the shipping method with the fee that it charges, unless that was credited."""
 
     @property
@@ -150,6 +160,11 @@ class OrderEvent:
     is_proposal: bool = False
     """Whether this is an amendment that needed the buyer's consent."""
 
+    @property
+    def body(self) -> EventBody:
+        """The event's fields, unless it is a request or a quote. They are well formed if it has a `kind`."""
+        return cast("EventBody", self.message.body)
+
 
 @dataclass(frozen=True, slots=True)
 class OrderState:
@@ -159,11 +174,11 @@ class OrderState:
     """The buyer's party ID: a member ID plus one byte, 0 for the member or higher for its guests. Likewise `seller`."""
     seller: bytes
     status: OrderStatus = OrderStatus.NEW
-    request: EventBody | None = None
-    quote: EventBody | None = None
+    request: RequestBody | None = None
+    quote: QuoteBody | None = None
     quote_id: bytes | None = None
     lines: tuple[OrderLine, ...] = ()
-    shipping_method: EventBody | None = None
+    shipping_method: QuotedShipping | None = None
     """The shipping method chosen by the buyer, with its current fee."""
     placement: EventBody | None = None
     """Body of the PLACE_ORDER event, including any pickup details."""
@@ -180,7 +195,7 @@ class OrderState:
     paid_minor: int = 0
     """Payments confirmed by the seller."""
     refunded_minor: int = 0
-    payment_method: EventBody | None = None
+    payment_method: QuotedPayment | None = None
     """The payment method chosen by the buyer; None if the quote offers none."""
     payments: tuple[OrderPayment, ...] = ()
     """All confirmed payments and refunds, including those in other currencies."""
@@ -271,22 +286,22 @@ class OrderState:
         return OrderSide.BUYER if author == self.buyer else OrderSide.SELLER
 
 
-def compute_quote_total(quote: EventBody, method_index: int) -> OrderTotal:
+def compute_quote_total(quote: QuoteBody, method_index: int) -> OrderTotal:
     """Return a quote's total with the chosen shipping method. The buyer must repeat this total when ordering."""
     return compute_total(list_quoted_lines(quote["lines"]), quote["shipping_methods"][method_index])
 
 
-def get_price(line: EventBody) -> dict[str, Any]:
+def get_price(line: LinePrice) -> LinePrice:
     """Return the fields of a line that an amendment can replace."""
-    return {name: value for name, value in line.items() if name in PRICE_FIELDS}
+    return select_fields(line, *PRICE_FIELDS)
 
 
-def replace_price(line: EventBody, price: EventBody) -> dict[str, Any]:
+def replace_price(line: QuoteLine, price: LinePrice) -> QuoteLine:
     """Return a line with the price fields of *price* instead of its own."""
-    return {name: value for name, value in line.items() if name not in PRICE_FIELDS} | get_price(price)
+    return {**omit_fields(line, *PRICE_FIELDS), **get_price(price)}
 
 
-def quote_matches_request(quote: EventBody, request: EventBody) -> bool:
+def quote_matches_request(quote: QuoteBody, request: RequestBody) -> bool:
     """Return whether a quote contains exactly the requested items.
 
     Automatic ordering checks this because a price limit alone would let the seller substitute other goods.

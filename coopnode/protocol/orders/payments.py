@@ -9,17 +9,18 @@ from dataclasses import replace
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
-from coopnode.protocol.orders.models import EventBody, OrderPayment, OrderState
+from coopnode.protocol.orders.models import OrderPayment, OrderState
 
 
-def is_collected_in_person(quote: EventBody, placement: EventBody) -> bool:
+def is_collected_in_person(quote: QuoteBody, placement: EventBody) -> bool:
     """Return whether the buyer meets the seller, and so can pay at pickup."""
     shipping_method = quote["shipping_methods"][placement["shipping_method"]]
     return shipping_method["kind"] == ShippingKind.PICKUP and "collector" not in placement
 
 
-def select_payment_method(quote: EventBody, placement: EventBody) -> EventBody | None:
+def select_payment_method(quote: QuoteBody, placement: EventBody) -> QuotedPayment | None:
     """Return the payment method that a `place_order` event chooses, or None if the quote offers none.
 
     Raises ProtocolError (out_of_range).
@@ -29,7 +30,7 @@ def select_payment_method(quote: EventBody, placement: EventBody) -> EventBody |
         return None
     if index is None or index >= len(methods):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the order must choose one of the quote's payment methods")
-    method: EventBody = methods[index]
+    method = methods[index]
     if method["kind"] == PaymentKind.PICKUP and not is_collected_in_person(quote, placement):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "only a buyer who collects the goods can pay at pickup")
     return method

@@ -8,8 +8,9 @@ from typing import Any
 
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.orders.bodies import EventBody, QuoteLine
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 
 _DEPOSIT_EVENTS = frozenset(
@@ -55,7 +56,7 @@ def add_quantities(order: OrderState, field_name: str, deltas: Mapping[int, Quan
     return replace(order, lines=tuple(lines))
 
 
-def check_deposits(lines: Sequence[EventBody]) -> None:
+def check_deposits(lines: Sequence[QuoteLine]) -> None:
     """Raise ProtocolError (out_of_range) unless each deposit among new lines follows its goods."""
     for previous, line in zip([None, *lines], lines, strict=False):
         if is_deposit(line) and (

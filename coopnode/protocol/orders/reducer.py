@@ -7,17 +7,18 @@ See protocol/spec/orders.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import amendments, events, invoices, payments, transitions
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.models import (
-    EventBody,
     OrderEvent,
     OrderLine,
     OrderShipment,
@@ -62,7 +63,7 @@ def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
     return replace(updated, history=(*order.history, OrderEvent(message, side, kind, is_proposal=is_proposal)))
 
 
-def validate_event(order: OrderState, side: OrderSide, body: EventBody) -> OrderState:
+def validate_event(order: OrderState, side: OrderSide, body: Mapping[str, object]) -> OrderState:
     """Return the order as it would be after an event from the buyer or seller (*side*), without its history entry.
 
     Raises ProtocolError if the order would reject the event.
@@ -71,7 +72,7 @@ def validate_event(order: OrderState, side: OrderSide, body: EventBody) -> Order
 
 
 def _apply_event(
-    order: OrderState, side: OrderSide, kind: OrderEventKind, body: EventBody, message_id: bytes
+    order: OrderState, side: OrderSide, kind: OrderEventKind, body: Mapping[str, object], message_id: bytes
 ) -> OrderState:
     next_status = transitions.get_next_status(side, kind, order.status)
     updated = _HANDLERS[kind](order, body, message_id)
@@ -87,11 +88,11 @@ def _apply_event(
 # Event handlers
 
 
-def _on_request_quote(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+def _on_request_quote(order: OrderState, body: RequestBody, _: bytes) -> OrderState:
     return replace(order, request=body)
 
 
-def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
+def _on_quote(order: OrderState, body: QuoteBody, message_id: bytes) -> OrderState:
     if any(
         compute_quote_total(body, number).total_minor > MAX_PRICE_MINOR
         for number in range(len(body["shipping_methods"]))
@@ -221,7 +222,7 @@ def _leave_unchanged(order: OrderState, _body: EventBody, _: bytes) -> OrderStat
     return order
 
 
-_HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderState]] = {
+_HANDLERS: dict[OrderEventKind, Callable[[OrderState, Any, bytes], OrderState]] = {
     OrderEventKind.REQUEST_QUOTE: _on_request_quote,
     OrderEventKind.QUOTE: _on_quote,
     OrderEventKind.PLACE_ORDER: _on_place_order,

@@ -9,18 +9,20 @@ protocol/spec/orders.md, section 4.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from fractions import Fraction
 from itertools import count
-from typing import Any
+from typing import Literal
 
 from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, round_half_up, round_to_places
+from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, ShippingFee, TaxFields
 
 BP_SCALE = 10_000
-PricedItem = tuple[Mapping[str, Any], Quantity]
+PricedItem = tuple[QuoteLine, Quantity]
 """A line of a quote, and the quantity of it to be priced."""
 
 
@@ -60,7 +62,7 @@ class TaxRate:
 class PricedLine:
     """A line with its amounts (BG-25): quantity x net price / base quantity - discount = net amount."""
 
-    quoted: Mapping[str, Any]
+    quoted: QuoteLine
     """The line of the quote."""
     quantity: Quantity
     tax: TaxRate
@@ -200,7 +202,7 @@ class OrderTotal:
         return any(subtotal.tax.category is TaxCategory.UNKNOWN for subtotal in self.subtotals)
 
 
-def get_tax_rate(fields: Mapping[str, Any]) -> TaxRate:
+def get_tax_rate(fields: TaxFields) -> TaxRate:
     """Return the tax that a listing or a quote line states."""
     if "tax_category" in fields:
         return TaxRate(TaxCategory(fields["tax_category"]))
@@ -210,22 +212,26 @@ def get_tax_rate(fields: Mapping[str, Any]) -> TaxRate:
     return TaxRate(TaxCategory.STANDARD if rate_bp else TaxCategory.ZERO_RATED, rate_bp)
 
 
-def is_tax_included(fields: Mapping[str, Any]) -> bool:
+def is_tax_included(fields: ListingDetails | QuoteLine | ShippingFee) -> bool:
     """Return whether the price of a listing, quote line or shipping method is a gross price."""
-    return bool(fields.get("tax_included", True))
+    return fields.get("tax_included", True)
 
 
-def is_deposit(line: Mapping[str, Any]) -> bool:
+def is_deposit(line: QuoteLine) -> bool:
     """Return whether a quote line is the deposit for the line before it."""
     return bool(line.get("deposit"))
 
 
-def list_quoted_lines(lines: Iterable[Mapping[str, Any]]) -> list[PricedItem]:
+def list_quoted_lines(lines: Iterable[QuoteLine]) -> list[PricedItem]:
     """Pair each line of a quote with its quoted quantity."""
     return [(line, decode_decimal(line["quantity"])) for line in lines]
 
 
-def compute_line_amount(line: Mapping[str, Any], quantity: Quantity, price_field: str = "unit_price_minor") -> int:
+def compute_line_amount(
+    line: QuoteLine,
+    quantity: Quantity,
+    price_field: Literal["unit_price_minor", "allowance_minor"] = "unit_price_minor",
+) -> int:
     """Return price x quantity / base quantity for a quote line, rounded half up. It includes tax if the price does."""
     numerator, denominator = decode_decimal(line[price_field]).as_integer_ratio()
     return _scale(numerator, quantity, denominator * line.get("base_quantity", 1))
@@ -233,7 +239,7 @@ def compute_line_amount(line: Mapping[str, Any], quantity: Quantity, price_field
 
 def compute_total(
     lines: Iterable[PricedItem],
-    shipping: Mapping[str, Any] | None = None,
+    shipping: QuotedShipping | None = None,
     *,
     basis: Sequence[PricedItem] | None = None,
 ) -> OrderTotal:
@@ -270,7 +276,7 @@ class _TaxLedger:
     def __init__(self) -> None:
         self._sums: dict[TaxRate, tuple[int, int]] = {}
 
-    def add_line(self, quoted: Mapping[str, Any], quantity: Quantity) -> PricedLine:
+    def add_line(self, quoted: QuoteLine, quantity: Quantity) -> PricedLine:
         tax, amount_minor = get_tax_rate(quoted), compute_line_amount(quoted, quantity)
         if not quantity:
             return PricedLine(quoted, quantity, tax, 0, 0, 0)

@@ -180,7 +180,7 @@ def _list_first_events(order: OrderState) -> dict[OrderEventKind | None, _Moment
         if event.reason is None
         and (
             event.kind is not OrderEventKind.CONFIRM_PAYMENT
-            or event.message.body.get("currency", order.currency) == order.currency
+            or event.body.get("currency", order.currency) == order.currency
         )
     }
 

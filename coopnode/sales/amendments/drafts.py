@@ -5,47 +5,47 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from fractions import Fraction
-from typing import Any
 
-from coopnode.common.schemas import Json
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.decimals import PRICE_PLACES, encode_decimal, round_to_places
 from coopnode.protocol.orders import reducer
 from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.bodies import EventBody, LineChange, LinePrice, ShippingFee, omit_fields, select_fields
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import EventBody, OrderState, get_price
+from coopnode.protocol.orders.models import OrderState, get_price
 from coopnode.protocol.orders.quantities import add_quantities
 from coopnode.protocol.orders.totals import PricedLine, compute_total, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide
 
 
-def build_event(order: OrderState, draft: OrderState, reason: str = "") -> Json | None:
+def build_event(order: OrderState, draft: OrderState, reason: str = "") -> EventBody | None:
     """Return the `amend` event that turns *order* into *draft*, or None if they do not differ."""
-    changes = []
+    changes: list[LineChange] = []
     for number, (before, after) in enumerate(zip(order.lines, draft.lines, strict=False)):
-        change: Json = {} if after.supplied == before.supplied else {"quantity": encode_decimal(after.supplied)}
+        change: LineChange = {} if after.supplied == before.supplied else {"quantity": encode_decimal(after.supplied)}
         if after.quoted != before.quoted:
             change["price"] = get_price(after.quoted)
         if change and not is_deposit(before.quoted):
             changes.append({"line": number, **change})
     old_fee, fee = (_get_fee(state.shipping_method or {}) for state in (order, draft))
-    fields = {
+    fields: EventBody = {
         "additions": [line.quoted for line in draft.lines[len(order.lines) :]],
         "changes": changes,
-        "shipping": None if fee == old_fee else fee,
+        "shipping": {} if fee == old_fee else fee,
     }
     if not any(fields.values()):
         return None
-    body = {"event": OrderEventKind.AMEND.value, "total_minor": draft.total.total_minor}
-    return body | {name: value for name, value in (fields | {"reason": reason}).items() if value}
+    fields["reason"] = reason
+    fields = select_fields(fields, *(name for name, value in fields.items() if value))
+    return {"event": OrderEventKind.AMEND.value, "total_minor": draft.total.total_minor, **fields}
 
 
-def set_prices(order: OrderState, prices: Mapping[int, EventBody]) -> OrderState:
+def set_prices(order: OrderState, prices: Mapping[int, LinePrice]) -> OrderState:
     """Return the order with new price fields for some line numbers."""
     return preview_amendment(order, {"changes": [{"line": line, "price": price} for line, price in prices.items()]})
 
 
-def set_shipping_fee(order: OrderState, method: EventBody) -> OrderState:
+def set_shipping_fee(order: OrderState, method: ShippingFee) -> OrderState:
     """Return the order with the `fee_minor` and `tax_included` of *method*."""
     return preview_amendment(order, {"shipping": method})
 
@@ -72,7 +72,7 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
     if not goods_minor:
         return order
     parts = allocate_by_weight(goods_minor, [line.gross_minor - line.allowance_minor for line in goods.values()])
-    label = {"allowance_reason": reason} if reason else {}
+    label: LinePrice = {"allowance_reason": reason} if reason else {}
     prices = {
         number: price_with_allowance(line, line.allowance_minor + part_minor) | label
         for (number, line), part_minor in zip(goods.items(), parts, strict=True)
@@ -83,18 +83,17 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
 
 def remove_discounts(order: OrderState) -> OrderState:
     """Return the order without any allowances."""
-    prices = (get_price(line.quoted).items() for line in order.lines)
-    kept = ({name: value for name, value in price if not name.startswith("allowance_")} for price in prices)
+    kept = (omit_fields(get_price(line.quoted), "allowance_minor", "allowance_reason") for line in order.lines)
     return set_prices(order, {n: price for n, price in enumerate(kept) if not is_deposit(order.lines[n].quoted)})
 
 
-def price_with_allowance(line: PricedLine, amount_minor: int) -> Json:
+def price_with_allowance(line: PricedLine, amount_minor: int) -> LinePrice:
     """Return a line's price fields with an allowance of *amount_minor* for its whole quantity."""
     unit_minor = round_to_places(amount_minor * line.base_quantity / Fraction(line.quantity), PRICE_PLACES)
     return get_price(line.quoted) | {"allowance_minor": encode_decimal(unit_minor)}
 
 
-def build_refund_discount(order: OrderState, refund: EventBody) -> Json | None:
+def build_refund_discount(order: OrderState, refund: Mapping[str, object]) -> EventBody | None:
     """Return the amendment that keeps a `refund` event from leaving the buyer in debt, or None if none is needed.
 
     Requested returns count as received, so that they are not refunded again when they arrive. Deposits are never
@@ -120,5 +119,5 @@ def _get_shipping_minor(order: OrderState) -> int:
     return total.total_minor - compute_total((line.quoted, line.quantity) for line in total.lines).total_minor
 
 
-def _get_fee(method: EventBody) -> dict[str, Any]:
+def _get_fee(method: ShippingFee) -> ShippingFee:
     return {"fee_minor": method["fee_minor"], "tax_included": is_tax_included(method)}

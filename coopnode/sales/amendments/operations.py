@@ -9,7 +9,6 @@ from typing import cast
 from coopnode.catalog.unit_prices import get_quantity_step
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.money import format_money
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -17,6 +16,7 @@ from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, round_half_up
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer, transitions
+from coopnode.protocol.orders.bodies import EventBody, QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit
@@ -53,7 +53,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
-def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> Json:
+def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> EventBody:
     try:
         transitions.get_next_status(OrderSide.SELLER, OrderEventKind.AMEND, order.status)
         draft = _change_quantities(mailbox, thread_id, order, changes)
@@ -62,7 +62,7 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
         if changes.shipping_fee_minor is not None:
             if changes.shipping_fee_minor < 0:
                 raise InvalidInputError("The shipping fee cannot be negative.")
-            method = {**(draft.shipping_method or {}), "fee_minor": changes.shipping_fee_minor}
+            method: QuotedShipping = {**(draft.shipping_method or {}), "fee_minor": changes.shipping_fee_minor}
             draft = drafts.set_shipping_fee(draft, method)
         body = drafts.build_event(order, _add_discount(draft, changes), changes.reason.strip())
         if body is None:

@@ -15,14 +15,14 @@ from typing import cast
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
+from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, QuoteLine, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
-from coopnode.protocol.orders.models import EventBody, OrderState, get_price, sum_by_sku
+from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.amendments import drafts
@@ -89,7 +89,9 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
             )
     if additions and quote.exemption_category != order.exemption_category:
         raise InvalidInputError("The added items would be taxed differently from this order. Sell them in a new order.")
-    changes = [{"line": numbers[sku], "quantity": value} for sku, value in quantities.items() if sku in numbers]
+    changes: list[LineChange] = [
+        {"line": numbers[sku], "quantity": encode_decimal(value)} for sku, value in quantities.items() if sku in numbers
+    ]
     draft = amendments.preview_amendment(order, {"changes": changes, "additions": additions})
     is_reweighed = not additions and all(_is_within_tolerance(order, numbers[sku], q) for sku, q in quantities.items())
     if not is_reweighed:
@@ -98,7 +100,7 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
     return _reprice(mailbox, draft, before, can_raise=not is_reweighed) if reprice else draft
 
 
-def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> Json | None:
+def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventBody | None:
     """Return the amendment that answers a buyer's partial cancellation, or None if there is nothing to answer."""
     if order.status is OrderStatus.CANCELED or not has_catalog_prices(order) or not _has_new_cancellation(order):
         return None
@@ -190,7 +192,7 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
         is_higher = decode_decimal(new["unit_price_minor"]) > decode_decimal(line.quoted["unit_price_minor"])
         has_grown = 0 < before.get(sku, 0) < after[sku]
         if _get_price_basis(new) == _get_price_basis(line.quoted) and not (is_higher and (has_grown or not can_raise)):
-            allowance = {name: value for name, value in line.quoted.items() if name.startswith("allowance_")}
+            allowance = select_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
             prices[number] = get_price(new) | allowance
     draft = drafts.set_prices(draft, prices)
     old_method, new_method = _find_method(draft, old_quote), _find_method(draft, new_quote)
@@ -204,18 +206,18 @@ def _reprice(mailbox: MessageBox, draft: OrderState, before: Quantities, *, can_
 
 def _quote(mailbox: MessageBox, order: OrderState, quantities: Quantities) -> QuoteDraft:
     items = [[sku, encode_decimal(quantity)] for sku, quantity in quantities.items() if quantity]
-    request = {**(order.request or {}), "items": items}
+    request: RequestBody = {**(order.request or {}), "items": items}
     if (order.shipping_method or {})["kind"] != ShippingKind.SHIP:
         request["requires_shipping"] = False
     terms = _AmendmentTerms(mailbox, order)
     return pricing.price_request(mailbox, terms, replace(order, request=request), lambda _: None)
 
 
-def _find_method(order: OrderState, quote: QuoteDraft) -> EventBody | None:
+def _find_method(order: OrderState, quote: QuoteDraft) -> QuotedShipping | None:
     chosen = order.shipping_method or {}
     return next((m for m in quote.shipping_methods if (m["name"], m["kind"]) == (chosen["name"], chosen["kind"])), None)
 
 
-def _get_price_basis(line: EventBody) -> tuple[object, ...]:
+def _get_price_basis(line: QuoteLine) -> tuple[object, ...]:
     """Return what two lines must share for their unit prices to be comparable."""
     return is_tax_included(line), line.get("base_quantity", 1)

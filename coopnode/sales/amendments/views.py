@@ -8,7 +8,8 @@ from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
 from coopnode.common.i18n import _
 from coopnode.protocol.orders import amendments
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.bodies import EventBody
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.sales.orders import automatic_texts
 from coopnode.sales.schemas import AmendedLineSchema, AmendmentSchema, AmountChangeSchema, OrderDiscountSchema

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -23,6 +23,7 @@ from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import DIGITAL
 from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import (
     OrderTotal,
@@ -54,11 +55,11 @@ class EstimateLine:
     item: CartItem
     listing: ListingRecord | None
     """None if the listing is not known on this node."""
-    quoted: RecordBody | None
+    quoted: QuoteLine | None
     """The expected quote line; None if the item cannot be ordered."""
     unavailable_reason: str = ""
     """Why the line differs from the request; one of the quote's reason codes."""
-    deposit: RecordBody | None = None
+    deposit: QuoteLine | None = None
     """The quote line for its deposit."""
 
 
@@ -69,7 +70,7 @@ class SellerEstimate:
     seller: bytes
     currency: str
     lines: tuple[EstimateLine, ...]
-    shipping_methods: tuple[RecordBody, ...]
+    shipping_methods: tuple[QuotedShipping, ...]
     """Cheapest first, pickup last."""
     method_index: int = 0
     """Index of the selected shipping method."""
@@ -78,7 +79,7 @@ class SellerEstimate:
     collector_id: bytes | None = None
     """The member that collects and delivers the goods on a pickup route."""
     payment_methods: tuple[PaymentOptionSchema, ...] = ()
-    shipped_lines: tuple[RecordBody, ...] = ()
+    shipped_lines: tuple[QuoteLine, ...] = ()
     """The quote's lines at the destination's tax rates, which apply unless the goods are picked up."""
     tax_depends_on: tuple[str, ...] = ()
     fixed_days: Mapping[str, DeliveryDaysSchema] = field(default_factory=dict)
@@ -138,7 +139,7 @@ def estimate_cart(
         terms = SellerTerms(tx, context, seller)
         buyer = None if customer_id is None else terms.get_discount_buyer(customer_id)
         estimates += _estimate_seller(
-            tx, context, terms, items, destination, cart.shipping_methods.get(seller, ""), buyer
+            tx, context, terms, items, cast("RequestBody", destination), cart.shipping_methods.get(seller, ""), buyer
         )
     return tuple(estimates)
 
@@ -205,7 +206,7 @@ def _estimate_seller(
     context: NodeContext,
     seller_terms: SellerTerms,
     items: Sequence[CartItem],
-    destination: RecordBody,
+    destination: RequestBody,
     method_name: str,
     buyer: DiscountBuyer | None,
 ) -> Iterable[SellerEstimate]:

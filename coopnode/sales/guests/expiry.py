@@ -9,10 +9,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import UTC, date
 
-from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.payments import is_collected_in_person
@@ -66,11 +66,11 @@ def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
     return None
 
 
-def build_expiry_events(order: OrderState, message: str) -> list[Json]:
+def build_expiry_events(order: OrderState, message: str) -> list[EventBody]:
     """Return the seller's events that end an expired order."""
     if order.status is OrderStatus.ORDERED:
         return [{"event": OrderEventKind.REJECT.value, "reason": message}]
-    bodies: list[Json] = []
+    bodies: list[EventBody] = []
     if any(line.unfulfilled for line in order.lines):
         bodies.append({"event": OrderEventKind.CANCEL.value, "reason": message})
     if ready := [
@@ -88,6 +88,6 @@ def get_shown_status(order: OrderState) -> OrderStatus:
 
 def is_expiry_event(event: OrderEvent) -> bool:
     """Return whether the seller's node ended an order with this event because it had expired."""
-    body = event.message.body
+    body = event.body
     is_applied = event.side is OrderSide.SELLER and event.reason is None
     return is_applied and str(body.get("reason", body.get("text"))) in automatic_texts.EXPIRY_MESSAGES

@@ -59,7 +59,7 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
 def is_waiting(order: OrderState) -> bool:
     """Return whether an order was beyond the limit, and nothing has happened to it since."""
     latest = order.history[-1]
-    is_told = latest.side is OrderSide.SELLER and latest.message.body.get("text") == NOT_RESERVED
+    is_told = latest.side is OrderSide.SELLER and latest.body.get("text") == NOT_RESERVED
     return is_told and order.status is OrderStatus.ORDERED
 
 

@@ -44,7 +44,7 @@ def iter_rows(mailbox: MessageBox, order: OrderState, party: str, *, is_seller: 
             rows = list(_iter_document_rows(issued, order.currency, corrections))
         elif event.reason is None and event.kind in _PAYMENT_TYPES:
             rows = [_build_payment_row(event, order, *_PAYMENT_TYPES[event.kind])]
-            if event.message.body.get("method") == PREPAID_CREDIT:  # no money moves, so it also leaves the credit
+            if event.body.get("method") == PREPAID_CREDIT:  # no money moves, so it also leaves the credit
                 sign = -_PAYMENT_TYPES[event.kind][1]
                 rows.append(_build_payment_row(event, order, "credit_use", sign) | {"order": "", "invoice": ""})
         for row in rows:
@@ -98,7 +98,7 @@ def _iter_document_rows(
 
 
 def _build_payment_row(event: OrderEvent, order: OrderState, row_type: str, sign: int) -> dict[str, str]:
-    body = event.message.body
+    body = event.body
     currency = body.get("currency", order.currency)
     return {
         "date": _format_date(body.get("paid_ms", event.message.sent_at_ms)),

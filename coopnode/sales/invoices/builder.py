@@ -150,7 +150,7 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
     return replace(
         _add_amounts(order, base, list(quantities), total),
         issued_ms=entry.message.sent_at_ms,
-        text=entry.message.body.get("text", entry.message.body.get("reason", "")),
+        text=entry.body.get("text", entry.body.get("reason", "")),
         is_rejected=event_kind is OrderEventKind.REJECT,
     )
 
@@ -374,4 +374,4 @@ def _iter_events(order: OrderState, kind: OrderEventKind) -> Iterable[OrderEvent
 def _find_shipment_event(order: OrderState, shipment: OrderShipment) -> OrderEvent:
     """Return the event that created a shipment."""
     events = _iter_events(order, OrderEventKind.SHIPMENT)
-    return next(event for event in events if event.message.body["shipment"] == shipment.number)
+    return next(event for event in events if event.body["shipment"] == shipment.number)

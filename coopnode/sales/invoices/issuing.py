@@ -237,7 +237,8 @@ def _get_payment_fields(order: OrderState, settings: InvoiceSettings, issuer: In
     account = method.get("account")
     holder = (settings.account_holder or issuer.name).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
     if account is None and settings.iban and (is_on_terms or method["kind"] == PaymentKind.TRANSFER):
-        account = {"name": holder or "-", "iban": settings.iban} | ({"bic": settings.bic} if settings.bic else {})
+        account = {"name": holder or "-", "iban": settings.iban}
+        account |= {"bic": settings.bic} if settings.bic else {}
     if account is not None:
         reference = (order.quote or {}).get("payment_reference")
         fields["account"] = {**account, "reference": reference} if reference else account

@@ -24,6 +24,7 @@ from coopnode.protocol.catalog.records import LEGAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_LEGAL_PART_BYTES, MAX_LEGAL_PARTS, STREAM_PUBLIC
 from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.bodies import QuoteBody, RequestBody
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.legal.schemas import LegalText, LegalTextVersion
 from coopnode.sales.orders import loading
@@ -70,13 +71,13 @@ def archive_current_texts(tx: Transaction, context: NodeContext, seller_id: byte
     return texts
 
 
-def build_event_fields(texts: Iterable[LegalTextVersion]) -> dict[str, Any]:
+def build_event_fields(texts: Iterable[LegalTextVersion]) -> QuoteBody:
     """Return the field that names texts in a quote or its request, or {} if there are none."""
     rows = [[text.kind, text.language, bytes.fromhex(text.digest)] for text in texts]
     return {"legal": rows} if rows else {}
 
 
-def build_private_part(texts: Iterable[LegalText], request: Mapping[str, Any]) -> dict[str, Any] | None:
+def build_private_part(texts: Iterable[LegalText], request: RequestBody) -> dict[str, Any] | None:
     """Return the private part of a quote: the texts that the buyer's node did not have when it sent *request*."""
     known = {digest.hex() for _kind, _language, digest in request.get("legal", ())}
     missing = {text.kind: text.text for text in texts if text.digest not in known}

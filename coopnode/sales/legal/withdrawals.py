@@ -143,7 +143,7 @@ def list_withdrawals(mailbox: MessageBox, order: OrderState) -> list[WithdrawalV
 
 
 def _build_view(mailbox: MessageBox, order: OrderState, event: OrderEvent) -> WithdrawalView:
-    body, private = event.message.body, {}
+    body, private = event.body, {}
     with suppress(ProtocolError):  # another node may send anything
         events.validate_private_fields(candidate := loading.load_private_part(mailbox, event))
         private = candidate

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -21,6 +21,7 @@ from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import events, group_buys
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
 from coopnode.protocol.orders.customers import sign_company_proof
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GROUP_BUY
@@ -197,7 +198,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     if GROUP_BUY in order.request:
         # A change that reached the organizer after closing leaves an earlier request in force.
         is_authorized = order.currency == authorization.currency and any(
-            group_buys.is_quote_within_limit(event.message.body, order.quote)
+            group_buys.is_quote_within_limit(cast("RequestBody", event.body), order.quote)
             for event in order.history
             if event.kind is OrderEventKind.REQUEST_QUOTE and event.reason is None
         )
@@ -223,9 +224,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     )
 
 
-def _choose_payment_method(
-    quote: Mapping[str, Any], placement: Mapping[str, Any], authorization: PriceLimitRow | None
-) -> Mapping[str, Any]:
+def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization: PriceLimitRow | None) -> EventBody:
     """Return the `payment_method` field for placing an order. Raises InvalidInputError."""
     if authorization is not None and authorization.collector_id is not None:
         placement = {**placement, "collector": authorization.collector_id}
@@ -261,14 +260,16 @@ def place_order(
         raise InvalidInputError(
             "The shop has no shipping address for you. Choose pickup, or place a new order with an address."
         )
-    body = {
+    assert order.quote_id is not None, "a quote always has a message ID"
+    body: EventBody = {
         "quote": order.quote_id,
         "total_minor": compute_quote_total(order.quote, method_index).total_minor,
-        **{name: value for name, value in (order.request or {}).items() if name == "purchase_order_number"},
-        **(extra_fields or {}),
+        **cast("EventBody", extra_fields or {}),  # validated below
         "shipping_method": method_index,
         "event": OrderEventKind.PLACE_ORDER.value,
     }
+    if number := (order.request or {}).get("purchase_order_number"):
+        body.setdefault("purchase_order_number", number)
     events.parse_event_kind(body)
     if authorization is not None and authorization.collector_id is not None:
         body["collector"] = authorization.collector_id

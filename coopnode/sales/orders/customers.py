@@ -100,7 +100,7 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     address = customer.shipping_address
     if address is None or address.country not in ("", (order.request or {}).get("country")):
         return False
-    taxed_for = {name: value for name, value in (order.request or {}).items() if name in ("postcode", "region")}
+    taxed_for = {name: str(value) for name, value in (order.request or {}).items() if name in ("postcode", "region")}
     if any(
         normalize_postcode(getattr(address, name)) != normalize_postcode(value) for name, value in taxed_for.items()
     ):

@@ -5,14 +5,15 @@ The texts never identify the buyer. Event descriptions omit the actor, whom the 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
+from typing import cast
 
 from coopnode.common import i18n
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_money, format_number
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -99,13 +100,14 @@ def get_unavailable_label(reason: str) -> str:
 
 def describe_event(order: OrderState, event: OrderEvent) -> str:
     """Describe an order event for display, without saying who sent it or quoting its text."""
-    body = event.message.body
+    body = event.body
     match event.kind:
         case OrderEventKind.REQUEST_QUOTE:
             return _("Quote requested") if "rfq" in body else _("Checkout started")
         case OrderEventKind.QUOTE:
+            quote = cast("QuoteBody", body)
             lowest_minor = min(
-                (compute_quote_total(body, number).total_minor for number in range(len(body["shipping_methods"]))),
+                (compute_quote_total(quote, number).total_minor for number in range(len(quote["shipping_methods"]))),
                 default=0,
             )
             return _(
@@ -162,7 +164,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
 
 def get_event_text(event: OrderEvent) -> str:
     """Return an event's free text, translating automatic rejection messages."""
-    texts = (event.message.body.get(name) for name in ("text", "reason"))
+    texts = (event.body.get(name) for name in ("text", "reason"))
     return "\n".join(automatic_texts.translate_text(text) for text in texts if isinstance(text, str))
 
 
@@ -275,7 +277,7 @@ def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
 
 
 def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
-    body = event.message.body
+    body = event.body
     if event.kind is OrderEventKind.ACCEPT_AMENDMENT:
         return _("Change accepted")
     if event.kind is OrderEventKind.REJECT_AMENDMENT:
@@ -297,7 +299,7 @@ def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
     return f"{label}: {items}" if items else label
 
 
-def _describe_shipment(order: OrderState, body: Mapping[str, Any]) -> str:
+def _describe_shipment(order: OrderState, body: EventBody) -> str:
     number = body["shipment"]
     if order.shipping_method is not None and order.shipping_method["kind"] == ShippingKind.NONE:
         return _("Delivered")
@@ -309,7 +311,7 @@ def _describe_shipment(order: OrderState, body: Mapping[str, Any]) -> str:
     return label + _format_partial_suffix(order, body)
 
 
-def _format_partial_suffix(order: OrderState, body: Mapping[str, Any]) -> str:
+def _format_partial_suffix(order: OrderState, body: EventBody) -> str:
     """Return a suffix listing the affected items, or "" if the event covers the whole order."""
     rows = [
         (number, decode_decimal(quantity)) for number, quantity in body.get("lines", ()) if number < len(order.lines)
@@ -320,7 +322,7 @@ def _format_partial_suffix(order: OrderState, body: Mapping[str, Any]) -> str:
     return f": {format_line_quantities(order, rows)}" if rows and not is_all else ""
 
 
-def _format_payment(order: OrderState, body: Mapping[str, Any]) -> str:
+def _format_payment(order: OrderState, body: EventBody) -> str:
     if "currency" in body:
         return format_money(body["amount_minor"], body["currency"])
     return _format_amount(order, body["amount_minor"])

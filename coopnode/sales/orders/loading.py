@@ -17,8 +17,9 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import customers, events
 from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.bodies import PickupReport
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
-from coopnode.protocol.orders.models import EventBody, OrderEvent, OrderState
+from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.payments.status import iter_events
@@ -88,7 +89,7 @@ def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:
 
 def load_detached_text(mailbox: MessageBox, event: OrderEvent) -> str:
     """Return the text in an event's private part, or "" if there is none or it was erased."""
-    if events.DETACHED_TEXT not in (event.message.body.get("text"), event.message.body.get("reason")):
+    if events.DETACHED_TEXT not in (event.body.get("text"), event.body.get("reason")):
         return ""
     text = load_private_part(mailbox, event).get("text")
     with suppress(ProtocolError):
@@ -103,7 +104,7 @@ def load_private_part(mailbox: MessageBox, event: OrderEvent) -> dict[str, Any]:
     return {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
 
 
-def get_pickups(order: OrderState) -> list[EventBody]:
+def get_pickups(order: OrderState) -> list[PickupReport]:
     """Return the stops of a consolidated delivery as the buyer last reported them; [] for any other order.
 
     A stop that was once reported as canceled stays so, because the carrier has taken it off the price.
@@ -116,7 +117,7 @@ def get_pickups(order: OrderState) -> list[EventBody]:
     ]
 
 
-def list_pickup_reports(order: OrderState) -> list[list[EventBody]]:
+def list_pickup_reports(order: OrderState) -> list[list[PickupReport]]:
     """Return every report on the stops of a consolidated delivery, oldest first."""
     updates = iter_events(order, OrderEventKind.UPDATE_PICKUPS) if "stops" in (order.request or {}) else ()
-    return [list(event.message.body["pickups"]) for event in updates]
+    return [list(event.body["pickups"]) for event in updates]

@@ -98,10 +98,10 @@ def queue_order_notifications(
         if (
             event.reason is None
             and event.kind is OrderEventKind.INVOICE
-            and "document" in event.message.body.get("collective", ())
+            and "document" in event.body.get("collective", ())
         ):
             continue  # a collective invoice is reported with its first order
-        is_rfq = event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" in event.message.body
+        is_rfq = event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" in event.body
         if event.reason is None and event.kind is not None and (is_rfq or event.kind in NOTIFIABLE_EVENTS[side]):
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:

@@ -7,6 +7,7 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
 
@@ -33,7 +34,7 @@ class SellerOffer(Struct, frozen=True, omit_defaults=True):
     id: str
     """Hex."""
     currency: str
-    lines: list[dict[str, Any]]
+    lines: list[QuoteLine]
     """Quote lines (protocol/spec/orders.md, section 2.1), including deposits."""
     until_ms: int
     shipping_fee_minor: int | None = None
@@ -51,7 +52,7 @@ class SellerOffer(Struct, frozen=True, omit_defaults=True):
         return [[sku, encode_decimal(quantity)] for sku, quantity in self.items]
 
     @property
-    def delivery(self) -> dict[str, Any] | None:
+    def delivery(self) -> QuotedShipping | None:
         """The shipping method of the quote, or None."""
         if self.shipping_fee_minor is None:
             return None

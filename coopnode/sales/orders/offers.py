@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
-from typing import Any
 
 import msgspec
 
@@ -24,6 +23,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events, reducer
+from coopnode.protocol.orders.bodies import QuoteBody, QuotedShipping
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -80,7 +80,11 @@ def create_offer(
 
 def validate_offer(offer: SellerOffer) -> None:
     """Raise InvalidInputError unless an offer makes a valid quote. Call it before showing another node's offer."""
-    pickup = {"name": quotes.PICKUP_METHOD_NAME, "kind": events.ShippingKind.PICKUP.value, "fee_minor": 0}
+    pickup: QuotedShipping = {
+        "name": quotes.PICKUP_METHOD_NAME,
+        "kind": events.ShippingKind.PICKUP.value,
+        "fee_minor": 0,
+    }
     draft = quotes.QuoteDraft(offer.currency, tuple(offer.lines), (), (offer.delivery or pickup,))
     try:
         body = draft.to_body(offer.until_ms, None) | build_quote_fields(offer)
@@ -165,9 +169,10 @@ def claim_offer(tx: Transaction, thread_id: bytes, order: OrderState, now_ms: in
     return True
 
 
-def build_quote_fields(offer: SellerOffer) -> dict[str, Any]:
+def build_quote_fields(offer: SellerOffer) -> QuoteBody:
     """Return the fields that an offer sets in a `quote` event, apart from its prices."""
-    return {"offer": bytes.fromhex(offer.id), "until_ms": offer.until_ms} | ({"text": offer.text} if offer.text else {})
+    fields: QuoteBody = {"offer": bytes.fromhex(offer.id), "until_ms": offer.until_ms}
+    return fields | {"text": offer.text} if offer.text else fields
 
 
 def apply_offer(

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from math import ceil
-from typing import Any
+from typing import cast
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
@@ -23,12 +23,20 @@ from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.catalog.records import SERVICE
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS, MAX_TITLE_BYTES
+from coopnode.protocol.orders.bodies import (
+    CommissionFields,
+    QuoteBody,
+    QuotedShipping,
+    QuoteLine,
+    RequestBody,
+    omit_fields,
+    select_fields,
+)
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
 from coopnode.protocol.orders.totals import TaxCategory, compute_line_amount, is_deposit, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 
-QuoteFields = dict[str, Any]
 PICKUP_METHOD_NAME = "pick-up"
 """The name of the pickup shipping method."""
 NO_SHIPPING_METHOD_NAME = "no-shipping"
@@ -55,17 +63,17 @@ class QuoteDraft:
     """A quote before it is sent: the requested items that can be supplied, and the shipping options."""
 
     currency: str
-    lines: tuple[QuoteFields, ...]
+    lines: tuple[QuoteLine, ...]
     unavailable: tuple[tuple[str, str], ...]
-    shipping_methods: tuple[QuoteFields, ...]
-    commission: QuoteFields | None = None
+    shipping_methods: tuple[QuotedShipping, ...]
+    commission: CommissionFields | None = None
     """The storefront that earns the lines' commissions."""
     exemption_category: str = ""
     """UNCL 5305 category if the buyer pays no tax; otherwise ""."""
 
-    def to_body(self, until_ms: int, reserved_until_ms: int | None) -> QuoteFields:
+    def to_body(self, until_ms: int, reserved_until_ms: int | None) -> QuoteBody:
         """Return the quote as the body of the order event that is sent to the buyer."""
-        body: QuoteFields = {
+        body: QuoteBody = {
             "event": "quote",
             "currency": self.currency,
             "lines": list(self.lines),
@@ -87,14 +95,14 @@ class QuoteDraft:
 
 def compute_quote(
     terms: SellerTerms,
-    request: Mapping[str, Any],
+    request: RequestBody,
     get_available: AvailabilityLookup,
     buyer: DiscountBuyer | None = None,
 ) -> QuoteDraft:
     """Compute a quote from the body of a buyer's quote request. *buyer* is None for a guest."""
     rules = [] if buyer is None else terms.list_discounts(buyer.member_id)
     referral = _get_referral(request, buyer)
-    lines: list[QuoteFields] = []
+    lines: list[QuoteLine] = []
     unavailable: list[tuple[str, str]] = []
     currency = ""
     for sku, requested in sum_by_sku(request["items"]).items():
@@ -128,7 +136,7 @@ def compute_quote(
     )
 
 
-def apply_destination_rates(terms: SellerTerms, request: Mapping[str, Any], quote: QuoteDraft) -> QuoteDraft:
+def apply_destination_rates(terms: SellerTerms, request: RequestBody, quote: QuoteDraft) -> QuoteDraft:
     """Return the quote with the rates that the seller's tax table sets for the request's destination.
 
     Gross prices stay as they are. Goods that are picked up are taxed at the seller's place, and a quote has one set of
@@ -145,7 +153,7 @@ def apply_destination_rates(terms: SellerTerms, request: Mapping[str, Any], quot
         listing = terms.get_listing(line["sku"]) or {}
         is_local = "tax_category" in line or line.get("fulfillment") == SERVICE
         tax = None if is_local else table.find_tax_fields(listing, request)
-        lines.append(line if tax is None else {name: value for name, value in line.items() if name != "tax_bp"} | tax)
+        lines.append(line if tax is None else omit_fields(line, "tax_bp") | tax)
     if is_unshipped:
         return replace(quote, lines=tuple(lines))
     if not table.is_complete(request) and not quote.exemption_category:
@@ -168,21 +176,21 @@ def _fit_quantity(
     return quantity, [*reasons, LIMITED_STOCK]
 
 
-def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> QuoteFields | None:
+def _get_referral(request: RequestBody, buyer: DiscountBuyer | None) -> CommissionFields | None:
     """Return the storefront that referred the buyer, or None if there is none or it is the buyer's own."""
     referral = request.get("referrer")
     if referral is None or (buyer is not None and buyer.member_id == referral["member"]):
         return None
-    return {name: referral[name] for name in ("member", "storefront")}
+    return {"member": referral["member"], "storefront": referral["storefront"]}
 
 
-def build_lines(sku: str, listing: ListingRecord, quantity: Quantity) -> list[QuoteFields]:
+def build_lines(sku: str, listing: ListingRecord, quantity: Quantity) -> list[QuoteLine]:
     """Return the quote line for a quantity of a listing at its tier price, followed by its deposit if it has one."""
     min_quantity, unit_price_minor = 1, listing["price_minor"]
     for tier_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= tier_quantity:
             min_quantity, unit_price_minor = tier_quantity, price_minor
-    line = {
+    line: QuoteLine = {
         "sku": sku,
         "title": listing["title"],
         "quantity": encode_decimal(quantity),
@@ -190,19 +198,19 @@ def build_lines(sku: str, listing: ListingRecord, quantity: Quantity) -> list[Qu
     }
     if unit_price_minor < listing["price_minor"]:
         line |= {"list_price_minor": listing["price_minor"], "tier_quantity": min_quantity}
-    line |= {name: listing[name] for name in (*_COPIED_FIELDS, *_TAX_FIELDS) if name in listing}  # type: ignore[literal-required]
+    line |= cast("QuoteLine", select_fields(listing, *_COPIED_FIELDS, *_TAX_FIELDS))
     if not listing.get("deposit_minor"):
         return [line]
-    deposit = {name: line[name] for name in ("sku", "quantity", *_TAX_FIELDS) if name in line}
+    deposit = select_fields(line, "sku", "quantity", *_TAX_FIELDS)
     title = f"Deposit: {listing['title']}".encode()[:MAX_TITLE_BYTES].decode(errors="ignore")
     return [line, deposit | {"title": title, "unit_price_minor": listing["deposit_minor"], "deposit": True}]
 
 
-def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing: ListingRecord) -> QuoteFields:
+def _apply_discount(line: QuoteLine, price: discounts.DiscountedPrice, listing: ListingRecord) -> QuoteLine:
     """Return the quote line priced with the buyer's own price, if any, instead of a quantity discount."""
     if not price.rule_name:
         return line
-    return {name: value for name, value in line.items() if name != "tier_quantity"} | {
+    return omit_fields(line, "tier_quantity") | {
         "unit_price_minor": encode_decimal(price.unit_price_minor),
         "list_price_minor": listing["price_minor"],
         "discounts": [price.rule_name],
@@ -212,12 +220,12 @@ def _apply_discount(line: QuoteFields, price: discounts.DiscountedPrice, listing
 # Shipping
 
 
-def is_physical(line: Mapping[str, Any]) -> bool:
+def is_physical(line: QuoteLine) -> bool:
     """Return whether a quote line is goods that must be shipped or picked up."""
     return not is_deposit(line) and "fulfillment" not in line
 
 
-def measure_goods(lines: list[QuoteFields]) -> tuple[int, int]:
+def measure_goods(lines: list[QuoteLine]) -> tuple[int, int]:
     """Return the value in minor units and the weight in grams that decide the shipping fee for quote lines."""
     goods = [(line, quantity) for line, quantity in list_quoted_lines(lines) if is_physical(line)]
     goods_minor = sum(compute_line_amount(line, quantity) for line, quantity in goods)
@@ -226,8 +234,8 @@ def measure_goods(lines: list[QuoteFields]) -> tuple[int, int]:
 
 
 def list_shipping_methods(
-    terms: SellerTerms, request: Mapping[str, Any], lines: list[QuoteFields], currency: str
-) -> list[QuoteFields]:
+    terms: SellerTerms, request: RequestBody, lines: list[QuoteLine], currency: str
+) -> list[QuotedShipping]:
     """Return the available shipping methods, cheapest first, with pickup last."""
     if not lines:
         return []
@@ -247,16 +255,16 @@ def list_shipping_methods(
     return [*methods[: MAX_SHIPPING_METHODS - 1], build_pickup_method(terms)]
 
 
-def build_pickup_method(terms: SellerTerms) -> QuoteFields:
+def build_pickup_method(terms: SellerTerms) -> QuotedShipping:
     """Return the shipping method for collecting goods from the seller."""
     profile = terms.get_profile()
-    pickup: QuoteFields = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": 0}
+    pickup: QuotedShipping = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": 0}
     location = profile.get("address") or profile.get("name", "")
-    return pickup | ({"location": location} if location else {})
+    return pickup | {"location": location} if location else pickup
 
 
-def _build_shipping_method(shipping_terms: ShippingTerms, fee_minor: int) -> QuoteFields:
-    method: QuoteFields = {
+def _build_shipping_method(shipping_terms: ShippingTerms, fee_minor: int) -> QuotedShipping:
+    method: QuotedShipping = {
         "name": shipping_terms.name or "delivery",
         "kind": ShippingKind.SHIP.value,
         "fee_minor": fee_minor,
@@ -266,7 +274,7 @@ def _build_shipping_method(shipping_terms: ShippingTerms, fee_minor: int) -> Quo
     return method if shipping_terms.tax_included else method | {"tax_included": False}
 
 
-def _get_weight_g(line: Mapping[str, Any]) -> Fraction:
+def _get_weight_g(line: QuoteLine) -> Fraction:
     """Return the weight of one unit of sale: as stated, or else that of its contents, or else 0."""
     amount = get_listing_amount(line)
     if "weight_g" in line or amount is None or amount[0] is not BaseUnit.KILOGRAM:

@@ -16,10 +16,11 @@ from coopnode.inventory.hooks import find_stock_source
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
-from coopnode.protocol.decimals import Quantity, decode_decimal
+from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.orders.amendments import preview_amendment
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -55,7 +56,7 @@ def get_available_quantity(
 
 
 def reserve_for_quote(
-    mailbox: MessageBox, thread_id: bytes, order: OrderState, lines: Iterable[EventBody]
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, lines: Iterable[QuoteLine]
 ) -> int | None:
     """Reserve stock for a quote and return when the reservation expires, or None if nothing is reserved.
 
@@ -212,7 +213,7 @@ def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
     return _sum_quantities_milli(line.quoted for line in order.lines)
 
 
-def _sum_quantities_milli(lines: Iterable[EventBody]) -> Mapping[str, int]:
+def _sum_quantities_milli(lines: Iterable[QuoteLine]) -> Mapping[str, int]:
     quantities: defaultdict[str, int] = defaultdict(int)
     for line in lines:
         if not is_deposit(line):
@@ -227,7 +228,9 @@ def get_committed_quantity(order: OrderState, sku: str) -> Quantity:
 
 def _get_committed_quantities(order: OrderState) -> Counter[str]:
     def count(state: OrderState) -> Counter[str]:
-        return Counter(_sum_quantities_milli({**line.quoted, "quantity": line.supplied} for line in state.lines))
+        return Counter(
+            _sum_quantities_milli({**line.quoted, "quantity": encode_decimal(line.supplied)} for line in state.lines)
+        )
 
     pending = order.pending_amendment
     return count(order) if pending is None else count(order) | count(preview_amendment(order, pending.body))
@@ -236,11 +239,11 @@ def _get_committed_quantities(order: OrderState) -> Counter[str]:
 def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     """Return what an order has taken from stock per SKU, in thousandths: its goods, less restocked returns."""
     restocked = (
-        {**order.lines[number].quoted, "quantity": quantity}
+        order.lines[number].quoted | {"quantity": quantity}
         for event in order.history
         if event.reason is None and event.kind is OrderEventKind.RECEIVE_RETURN
-        if event.message.body.get("restock", True)
-        for number, quantity in event.message.body["lines"]
+        if event.body.get("restock", True)
+        for number, quantity in event.body["lines"]
     )
     return _get_committed_quantities(order) - Counter(_sum_quantities_milli(restocked))
 

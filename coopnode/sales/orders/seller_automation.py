@@ -17,6 +17,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -122,14 +123,12 @@ def _needs_vat_id_check(mailbox: MessageBox, order: OrderState) -> bool:
 
 def _explain_review(mailbox: MessageBox, thread_id: bytes, order: OrderState, text: str) -> None:
     """Tell the buyer, once, why their order is not accepted yet."""
-    body: dict[str, object] = {"event": events.OrderEventKind.COMMENT.value, "text": text}
-    if not any(event.side is OrderSide.SELLER and event.message.body == body for event in order.history):
+    body: EventBody = {"event": events.OrderEventKind.COMMENT.value, "text": text}
+    if not any(event.side is OrderSide.SELLER and event.body == body for event in order.history):
         send_to_buyer(mailbox, thread_id, order, body)
 
 
-def send_quote(
-    mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: Mapping[str, object] | None = None
-) -> None:
+def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: QuoteBody | None = None) -> None:
     """Quote an order's request under the current terms or its offer, or reject it if that is not possible."""
     tx, context = mailbox.tx, mailbox.context
     if offers.is_negotiated(order):
@@ -138,7 +137,7 @@ def send_quote(
             reject_order(mailbox, thread_id, order, automatic_texts.OFFER_UNAVAILABLE)
             return
         order = replace(order, request={**(order.request or {}), "items": offer.encoded_items})
-        extra_fields = {**offers.build_quote_fields(offer), **(extra_fields or {})}
+        extra_fields = offers.build_quote_fields(offer) | (extra_fields or {})
     assert order.request is not None, "an order always starts with a request"
     terms, now_ms = SellerTerms(tx, context, context.member_id), context.env.now_ms()
     if "stops" in order.request or is_group_buy_share(order):  # never at the price of a listing with the same SKU
@@ -173,8 +172,8 @@ def send_quote(
     try:
         order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:  # an invalid quote would be resent forever
-        body = {"event": events.OrderEventKind.REJECT.value, "reason": f"Cannot create a quote: {error.detail}."}
-        texts = []
+        reject_order(mailbox, thread_id, order, f"Cannot create a quote: {error.detail}.")
+        return
     send_to_buyer(mailbox, thread_id, order, body, legal_texts.build_private_part(texts, order.request))
 
 
@@ -244,7 +243,7 @@ def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
 
 
 def reject_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: str) -> None:
-    """Reject an order with one of the automatic texts."""
+    """Reject an order. *reason* is in English; see `automatic_texts`."""
     send_to_buyer(mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": reason})
 
 
@@ -252,7 +251,7 @@ def send_to_buyer(
     mailbox: MessageBox,
     thread_id: bytes,
     order: OrderState,
-    body: Mapping[str, object],
+    body: EventBody | QuoteBody,
     private: Mapping[str, object] | None = None,
 ) -> None:
     """Send an event as the seller, without validating it. Raises ProtocolError if the thread is full."""

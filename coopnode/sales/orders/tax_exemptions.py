@@ -6,12 +6,12 @@ must verify the buyer's VAT ID before accepting. See protocol/spec/orders.md.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import replace
-from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
+from coopnode.protocol.orders.bodies import QuoteLine, RequestBody, omit_fields
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
 from coopnode.protocol.orders.totals import TaxCategory, compute_total, get_tax_rate, is_tax_included, list_quoted_lines
@@ -19,7 +19,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms
 from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
-from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields
+from coopnode.sales.orders.quotes import QuoteDraft
 from coopnode.storage import Transaction
 
 CROSS_BORDER_CATEGORIES = {"goods": TaxCategory.INTRA_COMMUNITY.value, "services": TaxCategory.REVERSE_CHARGE.value}
@@ -29,7 +29,7 @@ SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 
 
 def apply_tax_exemption(
-    tx: Transaction, terms: SellerTerms, request: Mapping[str, Any], vat_id: str, quote: QuoteDraft
+    tx: Transaction, terms: SellerTerms, request: RequestBody, vat_id: str, quote: QuoteDraft
 ) -> QuoteDraft:
     """Return the quote without any tax that this buyer is exempt from."""
     settings = invoice_settings.load_invoice_settings(tx)
@@ -64,14 +64,14 @@ def apply_tax_exemption(
     return quote
 
 
-def get_exemption_reason(account: CustomerTerms | None, request: Mapping[str, Any]) -> str:
+def get_exemption_reason(account: CustomerTerms | None, request: RequestBody) -> str:
     """Return why a trade account makes a request tax-free, or "". It does not cover goods bought for others."""
     if account is None or not account.is_approved or SHARED_ORDER_FIELDS & request.keys():
         return ""
     return account.exemption_reason
 
 
-def has_tax_added(line: Mapping[str, Any]) -> bool:
+def has_tax_added(line: QuoteLine) -> bool:
     """Return whether tax comes on top of a quote line's price. A tax-free line is net, but nothing is added to it."""
     return not is_tax_included(line) and ("tax_bp" in line or "tax_category" not in line)
 
@@ -106,16 +106,14 @@ def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None =
     return replace(quote, lines=lines, shipping_methods=methods, exemption_category=category)
 
 
-def _remove_line_tax(line: QuoteFields, category: str) -> QuoteFields:
+def _remove_line_tax(line: QuoteLine, category: str) -> QuoteLine:
     """Return the line at its net price, which keeps enough decimals for the amount to be rounded only once."""
     tax = get_tax_rate(line if is_tax_included(line) else {})
-    prices = {
-        name: encode_decimal(round_to_places(tax.to_net(decode_decimal(line[name])), PRICE_PLACES))
-        for name in ("unit_price_minor", "list_price_minor")
-        if name in line
-    }
-    untaxed = {name: value for name, value in line.items() if name not in ("exemption_reason", "tax_bp")}
-    return untaxed | prices | {"tax_category": category, "tax_included": False}
+    untaxed = omit_fields(line, "exemption_reason", "tax_bp")
+    for name in ("unit_price_minor", "list_price_minor"):
+        if name in line:
+            untaxed[name] = encode_decimal(round_to_places(tax.to_net(decode_decimal(line[name])), PRICE_PLACES))
+    return untaxed | {"tax_category": category, "tax_included": False}
 
 
 def _normalize_vat_id(vat_id: str) -> str:

@@ -15,10 +15,10 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import amendments, commissions, invoices, transitions
-from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
+from coopnode.protocol.orders.bodies import QuotedShipping
+from coopnode.protocol.orders.events import OrderEventKind, PickupStatus, ShippingKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import (
-    EventBody,
     OrderEvent,
     OrderInvoice,
     OrderLine,
@@ -208,13 +208,13 @@ def build_optional_price(amount_minor: int, currency: str) -> PriceSchema | None
 
 
 def build_shipping_option(
-    method: EventBody, total_minor: int, currency: str, fixed_days: DeliveryDaysSchema | None = None
+    method: QuotedShipping, total_minor: int, currency: str, fixed_days: DeliveryDaysSchema | None = None
 ) -> ShippingOptionSchema:
     """Return a quoted shipping method with the order total that results from it."""
     days = method.get("days")
     return ShippingOptionSchema(
         name=method["name"],
-        kind=method["kind"],
+        kind=ShippingKind(method["kind"]).value,
         fee=PriceSchema.from_minor(method["fee_minor"], currency),
         total=PriceSchema.from_minor(total_minor, currency),
         days=None if days is None else (days[0], days[1]),
@@ -403,7 +403,7 @@ def _build_invoice(invoice: OrderInvoice, currency: str) -> InvoiceSummary:
 
 def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[RequestedItem]:
     """Return what the buyer has asked for. The items of a request for quotation have no SKU until they are quoted."""
-    request = order.request or {"items": ()}
+    request = order.request or {"items": []}
     if "rfq" not in request:
         return [
             RequestedItem(sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity))

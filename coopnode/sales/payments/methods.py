@@ -7,8 +7,8 @@ links stay on the seller's node and reach a buyer in the signed quote.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
+from typing import cast
 
 import msgspec
 from msgspec.structs import replace
@@ -23,8 +23,9 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PAYMENT_METHODS
 from coopnode.protocol.orders import events, payments
+from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms, find_order_terms
 from coopnode.sales.invoices import bank_details
@@ -124,9 +125,10 @@ def is_secure_url(url: str) -> bool:
 # Selling
 
 
-def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> Json:
+def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSettings) -> QuotedPayment:
     """Return a method as it appears in a quote, with what it leaves open taken from the invoice settings."""
-    offer = omit_empty({name: getattr(method, name) for name in ("name", "kind", "due_days", "text", "url")})
+    fields = omit_empty({name: getattr(method, name) for name in ("name", "kind", "due_days", "text", "url")})
+    offer = cast("QuotedPayment", fields)
     if method.kind not in _KINDS_WITH_ACCOUNT:
         return offer
     settings = load_invoice_settings(tx)
@@ -136,11 +138,13 @@ def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSett
     if source.iban:
         holder = source.account_holder or settings.name or context.config.name
         name = holder.encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
-        offer["account"] = omit_empty({"name": name, "iban": source.iban, "bic": source.bic})
+        offer["account"] = {"name": name, "iban": source.iban}
+        if source.bic:
+            offer["account"]["bic"] = source.bic
     return offer
 
 
-def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: EventBody) -> Json:
+def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody) -> QuoteBody:
     """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
     if quote.get("on_statement") and not order.buyer[-1]:
         return {}
@@ -155,10 +159,10 @@ def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if account is not None and offers and offers[0]["name"] == ON_ACCOUNT:
         offers[0] |= {"on_account": True, "due_days": account.payment_days}
         offers[0] |= {"monthly_invoice": True} if account.is_invoiced_monthly else {}
-    promise = {"emails_payment_details": True} if context.config.smtp_server and is_through_other_site(order) else {}
-    return promise | omit_empty(
-        {"payment_methods": offers, "payment_reference": references.derive_payment_reference(thread_id)}
-    )
+    fields: QuoteBody = {"payment_reference": references.derive_payment_reference(thread_id)}
+    if context.config.smtp_server and is_through_other_site(order):
+        fields["emails_payment_details"] = True
+    return fields | {"payment_methods": offers} if offers else fields
 
 
 def is_still_offered(tx: Transaction, context: NodeContext, order: OrderState) -> bool:
@@ -222,7 +226,7 @@ def list_announced_methods(terms: SellerTerms) -> Sequence[PaymentMethodSettings
     return methods[:MAX_PAYMENT_METHODS] or DEFAULT_METHODS
 
 
-def choose_payment_method(quote: EventBody, placement: Mapping[str, Any], name: str) -> Json:
+def choose_payment_method(quote: QuoteBody, placement: EventBody, name: str) -> EventBody:
     """Return the `payment_method` field of a `place_order` event, or {} if the quote offers no methods.
 
     A choice in *placement* is only checked. Otherwise *name* is a method's name or kind, or "" for the first that suits

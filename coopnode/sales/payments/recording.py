@@ -7,16 +7,17 @@ order does not need shows as a refund due.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.protocol.orders import events, payments, reducer
+from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -100,7 +101,7 @@ def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     return order
 
 
-def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Json) -> None:
+def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: EventBody) -> None:
     """Send an event as the seller. Raises InvalidInputError if the order would reject it."""
     try:
         reducer.validate_event(order, OrderSide.SELLER, body)
@@ -111,7 +112,7 @@ def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, 
         ) from error
 
 
-def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, refund: Json) -> None:
+def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, refund: Mapping[str, object]) -> None:
     """Lower the price by the part of a refund that is not due, so that the buyer does not owe it again.
 
     Call it before sending the `refund` event.
@@ -132,7 +133,7 @@ def _record(
 ) -> bool:
     if transaction.payment_id and payments.has_payment(order, transaction.payment_id):
         return False
-    body: Json = {
+    body: EventBody = {
         "event": kind.value,
         "amount_minor": transaction.amount_minor,
         "method": transaction.method,

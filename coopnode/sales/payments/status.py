@@ -116,7 +116,7 @@ def get_amount_due_minor(order: OrderState) -> int:
 
 def list_payment_links(order: OrderState) -> list[PaymentLink]:
     """Return the payment links that the seller has sent, oldest first."""
-    bodies = (event.message.body for event in iter_events(order, OrderEventKind.PAYMENT_LINK))
+    bodies = (event.body for event in iter_events(order, OrderEventKind.PAYMENT_LINK))
     return [PaymentLink(body["payment_id"], body["url"], body["amount_minor"], body["until_ms"]) for body in bodies]
 
 

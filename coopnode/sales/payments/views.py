@@ -5,8 +5,9 @@ from __future__ import annotations
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import _, ngettext
 from coopnode.protocol.orders import payments
+from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.payments import status
 from coopnode.sales.payments.methods import is_secure_url
@@ -26,8 +27,8 @@ def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
     amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
     method, kind = order.payment_method or {}, status.get_payment_kind(order)
-    invoiced: EventBody = next(
-        (invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body), {}
+    invoiced = next(
+        (invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body), PayeeAccount()
     )
     account = invoiced or (method.get("account") if kind is PaymentKind.TRANSFER else None)
     link_status, url = _get_link(order, now_ms)
@@ -50,10 +51,13 @@ def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
     )
 
 
-def build_payment_option(method: EventBody) -> PaymentOptionSchema:
+def build_payment_option(method: QuotedPayment) -> PaymentOptionSchema:
     """Return the view of a quoted payment method."""
     return PaymentOptionSchema(
-        name=method["name"], kind=method["kind"], due_days=method.get("due_days"), text=method.get("text", "")
+        name=method["name"],
+        kind=PaymentKind(method["kind"]).value,
+        due_days=method.get("due_days"),
+        text=method.get("text", ""),
     )
 
 
@@ -85,7 +89,7 @@ def list_signed_urls(order: OrderState) -> list[str]:
     return quoted + [link.url for link in status.list_payment_links(order)[-1:]]
 
 
-def _build_account(account: EventBody) -> BankAccountSchema:
+def _build_account(account: PayeeAccount) -> BankAccountSchema:
     return BankAccountSchema(name=account["name"], iban=account["iban"], bic=account.get("bic", ""))
 
 

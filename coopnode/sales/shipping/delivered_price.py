@@ -10,6 +10,7 @@ from coopnode.catalog.listing_views import ListingView, to_priced_record
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.catalog.unit_prices import get_quantity_step
 from coopnode.protocol.decimals import ExactNumber
+from coopnode.protocol.orders.bodies import QuotedShipping
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.sales.orders import quotes
 
@@ -42,7 +43,7 @@ def estimate_delivered_price(
         if fee_minor is None or method.currency != price["currency"]:
             continue
         if method.can_ship_to(distance_m, seller_country, seller_country):
-            shipping = {"fee_minor": fee_minor, "tax_included": method.tax_included}
+            shipping: QuotedShipping = {"fee_minor": fee_minor, "tax_included": method.tax_included}
             total = compute_total(list_quoted_lines(lines), shipping)
             prices.append(DeliveredPrice(quantity, method, total.total_minor))
     return min(prices, key=lambda delivered: delivered.total_minor, default=None)

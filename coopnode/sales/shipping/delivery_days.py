@@ -16,12 +16,12 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import format_day
-from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
-from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.bodies import QuoteBody
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import limits
@@ -59,7 +59,7 @@ def list_offered_days(terms: SellerTerms) -> dict[str, DeliveryDaysSchema]:
 # Reading an order
 
 
-def get_quoted_days(quote: EventBody | None, method_index: int) -> DeliveryDaysSchema | None:
+def get_quoted_days(quote: QuoteBody | None, method_index: int) -> DeliveryDaysSchema | None:
     """Return the days that a quote offers for a shipping method, or None if the method has no fixed days."""
     rows = (row for row in (quote or {}).get("delivery_dates", ()) if row[0] == method_index)
     return next((DeliveryDaysSchema(dates=tuple(dates), hours=hours) for _, dates, hours in rows), None)
@@ -98,7 +98,7 @@ def choose_date(order: OrderState, method_index: int, chosen: str = "") -> str:
 # The seller
 
 
-def build_quote_fields(tx: Transaction, terms: SellerTerms, methods: Sequence[Mapping[str, object]]) -> Json:
+def build_quote_fields(tx: Transaction, terms: SellerTerms, methods: Sequence[Mapping[str, object]]) -> QuoteBody:
     """Return the `delivery_dates` field for a quote's shipping methods, or {} if none has fixed days."""
     schedules = _load_current_schedules(tx, terms)
     rows = [

@@ -13,6 +13,7 @@ from typing import Any
 from coopnode.common.money import format_tax_rate
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import ExactNumber, decode_decimal, encode_decimal
+from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
 
 TAX_RATE_KIND = "tax_rate"
 
@@ -63,11 +64,11 @@ class TaxTable:
         rates = [rate for rate in self.rates if rate.country == country]
         return [name for name in ("region", "postcode") if any(getattr(rate, name) for rate in rates)]
 
-    def is_complete(self, destination: Mapping[str, Any]) -> bool:
+    def is_complete(self, destination: RequestBody) -> bool:
         """Return whether a destination is precise enough to determine the tax."""
         return all(destination.get(name) for name in self.list_required_fields(destination.get("country", "")))
 
-    def find_tax_fields(self, listing: ListingDetails, destination: Mapping[str, Any]) -> dict[str, Any] | None:
+    def find_tax_fields(self, listing: ListingDetails, destination: RequestBody) -> QuoteLine | None:
         """Return the tax fields of a quote line for a listing that is shipped to *destination*.
 
         Returns None if the listing's own tax applies. If the table covers the destination but not the listing, the

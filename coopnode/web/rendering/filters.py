@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterator
 from datetime import datetime
 from decimal import Decimal
-from typing import Any
+from typing import Any, cast
 from urllib.parse import quote, urlsplit
 
 from markupsafe import Markup, escape
@@ -29,6 +29,7 @@ from coopnode.governance.schemas import PolicyParameterSchema
 from coopnode.protocol.decimals import ExactNumber
 from coopnode.protocol.governance import charter, state
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.totals import compute_total
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.shipping.delivered_price import estimate_delivered_price
@@ -118,7 +119,8 @@ def format_price(price: PriceSchema | UnitPriceSchema | PriceView) -> str:
 
 def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
     """Return the price of *quantity* units of sale, adding tax if the listed price excludes it."""
-    return compute_total([(listing | {"unit_price_minor": require_price(listing)["minor"]}, quantity)]).total_minor
+    line = cast("QuoteLine", listing) | {"unit_price_minor": require_price(listing)["minor"]}  # same tax fields
+    return compute_total([(line, quantity)]).total_minor
 
 
 def format_unit_price(listing: ListingView) -> str:
@@ -332,9 +334,7 @@ def get_listing_path(listing: ListingView) -> str:
 
 def get_image_path(listing: ListingView, size: str = "small", index: int = 0) -> str:
     """Return the versioned local URL of one of a listing's images, or "" if it has none."""
-    if not image_processing.get_image_source(listing, index) or listing.get(
-        "is_verified"
-    ):  # forwarded listings are not stored here
+    if not image_processing.get_image_source(listing, index):
         return ""
     path = get_listing_path(listing).replace("/listing/", "/image/", 1)
     query = f"size={size}&v={image_processing.get_image_version(listing, index)}" + (f"&n={index}" if index else "")

@@ -6,10 +6,11 @@ Many vectors start with the same messages, so each message is stored once, named
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.messaging.messages import make_thread_id
+from coopnode.protocol.orders.bodies import QuoteBody
 from coopnode.protocol.orders.models import compute_quote_total
 from tests.conformance.vectors import builders
 from tests.conformance.vectors.builders import NOW_MS, Vector, get_object_id, make_vector
@@ -25,7 +26,7 @@ QUOTE: dict[str, Any] = {
     "shipping_methods": [SHIPPING, PICKUP],
     "until_ms": NOW_MS + 86_400_000,
 }
-TOTAL = compute_quote_total(QUOTE, 0).total_minor
+TOTAL = compute_quote_total(cast("QuoteBody", QUOTE), 0).total_minor
 ACCOUNT = {"name": "Bert", "iban": "DE02120300000000202051"}
 
 

@@ -31,6 +31,7 @@ from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_VALUE
 from coopnode.protocol.messaging import envelopes
 from coopnode.protocol.messaging.messages import MESSAGE_DOMAIN, DirectMessage, decode_direct_message, make_thread_id
 from coopnode.protocol.orders import price_lists
+from coopnode.protocol.orders.bodies import QuoteBody
 from coopnode.protocol.orders.models import compute_quote_total
 from coopnode.protocol.p2p import messages
 from coopnode.storage import Transaction
@@ -185,7 +186,7 @@ class DishonestMember:
             await self._send_message("order", purchase, {"event": "request_quote", "items": [[seeds.SKU, 2]]})
             for answer in (message for message in self._load_thread(purchase) if message.body["event"] == "quote"):
                 order = {"event": "place_order", "quote": answer.message_id, "shipping_method": 0}
-                order["total_minor"] = compute_quote_total(answer.body, 0).total_minor
+                order["total_minor"] = compute_quote_total(cast("QuoteBody", answer.body), 0).total_minor
                 order |= {"payment_method": 0} if "payment_methods" in answer.body else {}
                 await self._send_message("order", purchase, order, is_mutated=True)
                 await self._send_message("order", purchase, order)

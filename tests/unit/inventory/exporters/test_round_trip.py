@@ -18,6 +18,7 @@ from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLe
 from coopnode.modules.formats.exporters.google_merchant import is_in_stock
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.totals import compute_total
 from tests.support.members import HYPOTHESIS_SETTINGS
 
@@ -140,9 +141,8 @@ def priced_listings(draw: st.DrawFn) -> dict[str, Any]:
 
 def compute_payment(listing: ListingRecord, quantity: int) -> tuple[int, str]:
     prices = [listing["price_minor"], *(price for bound, price in listing.get("price_tiers", ()) if bound <= quantity)]
-    return compute_total([(listing | {"unit_price_minor": prices[-1]}, quantity)], None).total_minor, listing[
-        "currency"
-    ]
+    line = cast("QuoteLine", listing) | {"unit_price_minor": prices[-1]}
+    return compute_total([(line, quantity)], None).total_minor, listing["currency"]
 
 
 @pytest.mark.parametrize("format_name", FORMATS)

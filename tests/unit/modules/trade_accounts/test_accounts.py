@@ -24,6 +24,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
 )
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.sales.cart.estimate import estimate_cart
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.customer_accounts import CustomerTerms
@@ -263,7 +264,9 @@ def test_cart_shows_what_an_exempt_customer_is_charged(env: OrderEnvironment, st
 
 def test_exemption_does_not_cover_the_order_for_a_group_buy() -> None:
     account = CustomerTerms(True, b"home", "EUR", False, 0, False, exemption_reason="School", verified_vat_id=None)
-    assert [get_exemption_reason(account, request) for request in ({}, {"for_group_buy": "oats"})] == ["School", ""]
+    assert [
+        get_exemption_reason(account, request) for request in (RequestBody(), RequestBody(for_group_buy="oats"))
+    ] == ["School", ""]
 
 
 def test_restored_seller_recovers_terms_credit_and_balance(env: OrderEnvironment) -> None:

@@ -30,7 +30,7 @@ def harness() -> OrderHarness:
 
 def amend(harness: OrderHarness, *changes: dict[str, Any], **fields: Any) -> bytes:
     """Send an amendment with the right total and return its ID."""
-    body = fields | ({"changes": list(changes)} if changes else {})
+    body: Any = fields | ({"changes": list(changes)} if changes else {})
     total_minor = amendments.preview_amendment(harness.order, body).total.total_minor
     assert harness.send(SELLER, "amend", **body, total_minor=total_minor) is None
     return harness.messages[-1].message_id

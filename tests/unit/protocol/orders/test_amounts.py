@@ -62,7 +62,7 @@ def try_amendment(harness: OrderHarness, step: str, number: int, percent: int, c
     line = harness.order.lines[number]
     price, addition = get_price(line.quoted), {**line.quoted, "sku": "B", "weight_tolerance_bp": 1_000}
     changed = scale(price["unit_price_minor"], percent)
-    bodies: dict[str, dict[str, Any]] = {
+    bodies: dict[str, Any] = {
         "add": {"additions": [addition]},
         "substitute": {"additions": [addition], "changes": [{"line": number, "quantity": 0}]},
         "reweigh": {"changes": [{"line": number, "quantity": scale(line.supplied, percent)}]},

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.commissions import StorefrontOperator
 from coopnode.protocol.orders.models import OrderLine, OrderState
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
@@ -79,7 +80,7 @@ def test_commission_is_independent_of_license_order(rules: list[dict[str, Any]],
 
 
 def make_order(*lines: dict[str, Any], number: str = "1") -> OrderState:
-    quoted = [{"unit_price_minor": 100, "quantity": 3, **line} for line in lines]
+    quoted: list[Any] = [{"unit_price_minor": 100, "quantity": 3, **line} for line in lines]
     order_lines = tuple(OrderLine(line, accepted=line["quantity"] - line.pop("back", 0)) for line in quoted)
     return OrderState(b"b" * 21, b"s" * 21, lines=order_lines, number=number)
 
@@ -144,7 +145,7 @@ def test_commission_notice_must_use_its_order_thread() -> None:
 
 
 def test_deposit_earns_no_commission() -> None:
-    juice = {"sku": "juice", "quantity": 2, "unit_price_minor": 500, "commission_bp": 1_000}
+    juice: QuoteLine = {"sku": "juice", "quantity": 2, "unit_price_minor": 500, "commission_bp": 1_000}
     deposit = juice | {"unit_price_minor": 150, "deposit": True}
     order = OrderState(b"buyer", b"seller", lines=(OrderLine(juice), OrderLine(deposit)))
     assert commissions.calculate_commission_minor(order) == 100

@@ -13,6 +13,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.bodies import QuoteBody, QuoteLine, RequestBody
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus, ProductCost
 from coopnode.protocol.orders.totals import compute_line_amount, compute_total
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
@@ -103,14 +104,14 @@ def test_shortage_is_shared_and_surplus_goes_to_the_organizer(
 
 
 def test_cost_includes_deposits_and_shipping_by_value() -> None:
-    oil, tea = {"sku": "oil", "unit_price_minor": 1_000}, {"sku": "tea", "unit_price_minor": 1_000}
+    oil, tea = (QuoteLine(sku=sku, unit_price_minor=1_000) for sku in ("oil", "tea"))
     lines = [(oil, 2), (oil | {"unit_price_minor": 500, "deposit": True}, 2), (tea, 1)]
     products = [make_product(pieces_per_unit=12), GroupBuyProduct("tea", "Tea", 1), GroupBuyProduct("jam", "Jam", 1)]
     costs = group_buys.compute_costs(products, compute_total(lines, {"fee_minor": 400}))
     assert costs == {"oil": ProductCost(24, 3_000, 300), "tea": ProductCost(1, 1_000, 100)}
 
 
-def make_quote(*lines: tuple[str, int, int | str], fee_minor: int = 0) -> dict[str, Any]:
+def make_quote(*lines: tuple[str, int, int | str], fee_minor: int = 0) -> Any:
     return {
         "lines": [{"sku": sku, "quantity": quantity, "unit_price_minor": price} for sku, quantity, price in lines],
         "shipping_methods": [{"fee_minor": fee_minor}],
@@ -129,8 +130,8 @@ def make_quote(*lines: tuple[str, int, int | str], fee_minor: int = 0) -> dict[s
         (make_quote(("oil", 5, 100), ("water", 1, 0)), False),
     ],
 )
-def test_share_quote_must_not_exceed_agreed_unit_price(offered: dict[str, Any], is_agreed: bool) -> None:
-    request = {"items": [["oil", 6], ["tea", 2]], "max_prices": [500, 100]}
+def test_share_quote_must_not_exceed_agreed_unit_price(offered: QuoteBody, is_agreed: bool) -> None:
+    request: RequestBody = {"items": [["oil", 6], ["tea", 2]], "max_prices": [500, 100]}
     assert group_buys.is_quote_within_limit(request, offered) is is_agreed
 
 
@@ -145,6 +146,6 @@ def test_shares_add_up_and_are_within_the_limit_if_the_total_is(
         if part.pieces:
             price = encode_decimal(group_buys.compute_piece_price(part))
             assert compute_line_amount({"unit_price_minor": price}, part.pieces) == part.goods_minor
-            request = {"items": [["oil", wanted]], "max_prices": [-(-(goods_minor + fee_minor) // pieces)]}
+            request: RequestBody = {"items": [["oil", wanted]], "max_prices": [-(-(goods_minor + fee_minor) // pieces)]}
             quote = make_quote(("oil", part.pieces, price), fee_minor=part.shipping_minor)
             assert group_buys.is_quote_within_limit(request, quote)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from coopnode.protocol.orders.models import compute_quote_total, quote_matches_request
@@ -55,7 +57,7 @@ def test_shipping_is_free_if_nothing_is_kept(accepted_order: OrderHarness) -> No
 
 def test_quote_total_depends_on_shipping_method() -> None:
     pickup = {"name": "pick-up", "kind": "pickup", "fee_minor": 0}
-    quote = {"lines": [FLOUR, SOAP], "shipping_methods": [PARCEL, pickup]}
+    quote: Any = {"lines": [FLOUR, SOAP], "shipping_methods": [PARCEL, pickup]}
     assert [compute_quote_total(quote, number).total_minor for number in (0, 1)] == [TOTAL_MINOR, TOTAL_MINOR - 590]
 
 
@@ -71,7 +73,8 @@ def test_quote_total_depends_on_shipping_method() -> None:
     ],
 )
 def test_quote_matches_request_only_with_same_items(items: list[list[object]], matches: bool) -> None:
-    assert quote_matches_request({"lines": [FLOUR, SOAP]}, {"items": items}) is matches
+    quote: Any = {"lines": [FLOUR, SOAP]}
+    assert quote_matches_request(quote, {"items": items}) is matches
 
 
 def test_refund_of_unconfirmed_payment_leaves_nothing_owed(accepted_order: OrderHarness) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import payments
 from coopnode.protocol.orders.transitions import OrderSide
@@ -14,7 +16,8 @@ SELLER = OrderSide.SELLER
 
 
 def test_paying_at_pickup_requires_the_buyer_in_person() -> None:
-    quote, placement = {**QUOTE, "payment_methods": [CASH]}, {"shipping_method": 1, "payment_method": 0}
+    quote: Any = {**QUOTE, "payment_methods": [CASH]}
+    placement: Any = {"shipping_method": 1, "payment_method": 0}
     assert payments.select_payment_method(quote, placement) == CASH
     for change in ({"shipping_method": 0}, {"collector": bytes(20)}):
         with raises_rejection(RejectionReason.OUT_OF_RANGE):

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 
 from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.totals import (
     OrderTotal,
     PricedItem,
@@ -22,7 +23,7 @@ from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.orders.strategies import QUOTE_LINES, SHIPPING_METHODS
 
 
-def make_line(unit_price_minor: int | str, tax_bp: int | str | None = None, **extra: Any) -> dict[str, Any]:
+def make_line(unit_price_minor: int | str, tax_bp: int | str | None = None, **extra: Any) -> Any:
     return {"unit_price_minor": unit_price_minor, **({} if tax_bp is None else {"tax_bp": tax_bp}), **extra}
 
 
@@ -52,7 +53,7 @@ def test_tax_is_added_to_a_net_price() -> None:
         (make_line("2.5210084"), 10_000, 25_210),
     ],
 )
-def test_line_amount_is_rounded_once(line: dict[str, Any], quantity: int | Decimal, amount_minor: int) -> None:
+def test_line_amount_is_rounded_once(line: QuoteLine, quantity: int | Decimal, amount_minor: int) -> None:
     assert compute_total([(line, quantity)]).total_minor == amount_minor
 
 
@@ -127,7 +128,7 @@ def assert_follows_en_16931(total: OrderTotal) -> None:
 
 @FAST_SETTINGS
 @given(QUOTE_LINES, SHIPPING_METHODS)
-def test_total_matches_the_reference(lines: list[dict[str, Any]], method: dict[str, Any]) -> None:
+def test_total_matches_the_reference(lines: list[Any], method: Any) -> None:
     total = compute_total(list_quoted_lines(lines), method)
     rows = reference.compute_totals([(line, Fraction(line["quantity"])) for line in lines], method)
     assert list_subtotals(total) == [tuple(row[:4]) for row in rows]
@@ -138,7 +139,7 @@ def test_total_matches_the_reference(lines: list[dict[str, Any]], method: dict[s
 
 @FAST_SETTINGS
 @given(QUOTE_LINES)
-def test_allowances_never_exceed_the_goods(lines: list[dict[str, Any]]) -> None:
+def test_allowances_never_exceed_the_goods(lines: list[Any]) -> None:
     goods = [line | {"allowance_minor": 10**9} for line in lines if "deposit" not in line]
     total = compute_total(list_quoted_lines(goods))
     assert (total.total_minor, total.net_minor, total.tax_minor) == (0, 0, 0)

@@ -8,6 +8,7 @@ from typing import Any, cast
 
 import pytest
 
+from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import settings as invoice_settings
@@ -19,7 +20,7 @@ from coopnode.storage import Transaction, open_database
 INVOICE_SETTINGS = SetInvoiceSettings(
     vat_id="DE136695976", tax_free_eu_sales="goods", reverse_charge_tag="scrap", tax_free_exports=True
 )
-SHIPPING, PICKUP = {"kind": "ship", "fee_minor": 119}, {"kind": "pickup", "fee_minor": 0}
+SHIPPING, PICKUP = QuotedShipping(kind="ship", fee_minor=119), QuotedShipping(kind="pickup", fee_minor=0)
 
 
 @pytest.fixture
@@ -37,9 +38,9 @@ class FakeSeller:
         return {"tags": [sku]}
 
 
-def make_quote(tx: Transaction, request: dict[str, Any], vat_id: str = "", *lines: dict[str, Any]) -> QuoteDraft:
-    quote_lines = tuple(
-        {"quantity": 1, **line} for line in lines or [{"sku": "tea", "unit_price_minor": 119, "tax_bp": 1_900}]
+def make_quote(tx: Transaction, request: RequestBody, vat_id: str = "", *lines: QuoteLine) -> QuoteDraft:
+    quote_lines: tuple[QuoteLine, ...] = tuple(
+        {"quantity": 1, **line} for line in lines or [QuoteLine(sku="tea", unit_price_minor=119, tax_bp=1_900)]
     )
     return tax_exemptions.apply_tax_exemption(
         tx, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
@@ -66,7 +67,7 @@ def make_quote(tx: Transaction, request: dict[str, Any], vat_id: str = "", *line
     ],
 )
 def test_exemption_depends_on_destination_and_vat_id(
-    tx: Transaction, request_fields: dict[str, Any], vat_id: str, code: str
+    tx: Transaction, request_fields: RequestBody, vat_id: str, code: str
 ) -> None:
     quote = make_quote(tx, request_fields, vat_id)
     assert (quote.exemption_category, quote.lines[0]["unit_price_minor"]) == (code, 100 if code else 119)
@@ -76,7 +77,7 @@ def test_exemption_depends_on_destination_and_vat_id(
 
 
 def test_domestic_reverse_charge_applies_to_tagged_products(tx: Transaction) -> None:
-    tea, scrap = ({"sku": sku, "unit_price_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
+    tea, scrap = (QuoteLine(sku=sku, unit_price_minor=119, tax_bp=1_900) for sku in ("tea", "scrap"))
     quote = make_quote(tx, {}, "DE123456788", tea, scrap)
     total = compute_total(list_quoted_lines(quote.lines), quote.shipping_methods[0])
     assert [(row.tax.category, row.net_minor, row.tax_minor) for row in total.subtotals] == [

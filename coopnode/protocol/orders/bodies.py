@@ -1,0 +1,257 @@
+"""The types of order events and their parts. protocol/spec/orders.md defines the fields.
+
+`events` validates them and says which are required. An event may have further fields from a later version.
+`int | str` is a number for `decode_decimal`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypedDict, TypeVar, cast
+
+_FieldsT = TypeVar("_FieldsT", bound=Mapping[str, object])
+Rows = list[Any]
+"""Lists of fixed length, such as [SKU, quantity]."""
+
+
+class TaxFields(TypedDict, total=False):
+    """The tax that a line states."""
+
+    exemption_reason: str
+    tax_bp: int | str
+    tax_category: str
+
+
+class LinePrice(TypedDict, total=False):
+    """The fields of a line that an amendment can replace."""
+
+    unit_price_minor: int | str
+    allowance_minor: int | str
+    allowance_reason: str
+    discounts: list[str]
+    list_price_minor: int | str
+    tier_quantity: int
+
+
+class QuoteLine(LinePrice, TaxFields, total=False):
+    """A quantity of one product, or its deposit."""
+
+    sku: str
+    title: str
+    quantity: int | str
+    base_quantity: int
+    commission_bp: int
+    deposit: bool
+    fulfillment: str
+    gtin: str
+    pack_milli: int
+    tax_included: bool
+    unit: str
+    weight_g: int
+    weight_tolerance_bp: int
+
+
+class LineChange(TypedDict, total=False):
+    """An amendment's new price or quantity for one line."""
+
+    line: int
+    price: LinePrice
+    quantity: int | str
+
+
+class LineTax(TaxFields, total=False):
+    """An invoice's tax for a line that was quoted without any."""
+
+    line: int
+
+
+class ShippingFee(TypedDict, total=False):
+    """The fields of a shipping method that an amendment can replace."""
+
+    fee_minor: int
+    tax_included: bool
+
+
+class QuotedShipping(ShippingFee, total=False):
+    """One of a quote's shipping methods."""
+
+    name: str
+    kind: str
+    days: list[int]
+    location: str
+    text: str
+
+
+class PayeeAccount(TypedDict, total=False):
+    """The bank account to pay into."""
+
+    name: str
+    iban: str
+    bic: str
+    reference: str
+
+
+class QuotedPayment(TypedDict, total=False):
+    """One of a quote's payment methods."""
+
+    name: str
+    kind: str
+    account: PayeeAccount
+    due_days: int
+    monthly_invoice: bool
+    on_account: bool
+    text: str
+    url: str
+
+
+class ReferrerFields(TypedDict, total=False):
+    """The storefront that referred the buyer."""
+
+    member: bytes
+    storefront: str
+
+
+class CommissionFields(ReferrerFields, total=False):
+    """The storefront that earns the lines' commissions."""
+
+    on_statement: bool
+
+
+class RfqFields(TypedDict, total=False):
+    """What a person is asked to make an offer for."""
+
+    title: str
+    descriptions: list[str]
+    until_ms: int
+
+
+class CollectiveFields(TypedDict, total=False):
+    """The invoice for several orders of which an event is one part."""
+
+    total_minor: int
+    document: bytes
+
+
+class PickupReport(TypedDict, total=False):
+    """The state of one stop of a consolidated delivery."""
+
+    member: bytes
+    number: str
+    status: str
+    date: str
+    goods: Rows
+
+
+class RequestBody(TypedDict, total=False):
+    """A `request_quote` event."""
+
+    event: str
+    items: Rows
+    company: dict[str, bytes]
+    country: str
+    delivery_date: str
+    for_group_buy: str
+    group_buy: str
+    guest: bool
+    language: str
+    legal: Rows
+    max_prices: list[int]
+    offer: bytes
+    place: dict[str, int]
+    postcode: str
+    purchase_order_number: str
+    referrer: ReferrerFields
+    region: str
+    requires_shipping: bool
+    return_url: str
+    rfq: RfqFields
+    stops: Rows
+    text: str
+    vat_id: str
+
+
+class QuoteBody(TypedDict, total=False):
+    """A `quote` event."""
+
+    event: str
+    currency: str
+    lines: list[QuoteLine]
+    shipping_methods: list[QuotedShipping]
+    until_ms: int
+    block: int
+    commission: CommissionFields
+    delivery_dates: Rows
+    emails_payment_details: bool
+    export: bool
+    fee_bp: int
+    fee_payer: bytes
+    legal: Rows
+    offer: bytes
+    on_statement: bool
+    payment_methods: list[QuotedPayment]
+    payment_reference: str
+    reserved_until_ms: int
+    rfq_lines: Rows
+    tax_exemption: str
+    text: str
+    unavailable: Rows
+
+
+class EventBody(TypedDict, total=False):
+    """Any other event. Only the fields of its own kind are validated, so read no others without a check."""
+
+    event: str
+    lines: Rows
+    number: str
+    reason: str
+    text: str
+    total_minor: int
+    # Placing
+    collector: bytes
+    delivery_date: str
+    payment_method: int
+    purchase_order_number: str
+    quote: bytes
+    shipping_method: int
+    # Amendments
+    additions: list[QuoteLine]
+    amendment: bytes
+    changes: list[LineChange]
+    shipping: ShippingFee
+    # Fulfillment
+    acknowledged: bool
+    carrier: str
+    eta_ms: int
+    location: str
+    pickups: list[PickupReport]
+    restock: bool
+    shipment: int
+    status: str
+    tracking_number: str
+    # Invoices and credit notes
+    account: PayeeAccount
+    collective: CollectiveFields
+    due_ms: int
+    includes_shipping: bool
+    invoice: str
+    issued_ms: int
+    seller: dict[str, str]
+    taxes: list[LineTax]
+    # Payments
+    amount_minor: int
+    currency: str
+    method: str
+    paid_ms: int
+    payment_id: str
+    until_ms: int
+    url: str
+
+
+def omit_fields(fields: _FieldsT, *names: str) -> _FieldsT:
+    """Return a copy without the named fields."""
+    return cast("_FieldsT", {name: value for name, value in fields.items() if name not in names})
+
+
+def select_fields(fields: _FieldsT, *names: str) -> _FieldsT:
+    """Return a copy with only the named fields."""
+    return cast("_FieldsT", {name: value for name, value in fields.items() if name in names})
