@@ -18,14 +18,12 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
-from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import (
     TRADE_ACCOUNT,
     AccountStatus,
     TradeMessageType,
     sign_company_message,
 )
-from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
 OPTIONAL_TERMS = ("exemption_reason", "monthly_invoice", "price_list", "vat_id_verified")
@@ -41,13 +39,6 @@ class CompanyCredentials:
     sequence: int
     """How often the company has moved."""
     transfer_seed: bytes
-
-
-def find_order_account(mailbox: MessageBox, order: OrderState) -> TradeAccountRow | None:
-    """Return the buyer's account with the seller, whatever its status. None unless the order is from its home node."""
-    customer_id, seller = loading.get_customer_id(mailbox, order), get_party_member_id(order.seller)
-    account = None if customer_id is None else mailbox.tx.table(TradeAccountTable).get(seller, customer_id)
-    return account if account is not None and account.home == get_party_member_id(order.buyer) else None
 
 
 def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:

@@ -22,6 +22,7 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import MAX_OPEN_INVOICES, AccountStatus, TradeMessageType
 from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.customer_accounts import find_order_terms
 from coopnode.sales.invoices import issuing
 from coopnode.sales.orders import loading
 from coopnode.sales.payments import status as payment_status
@@ -70,7 +71,9 @@ def grant_credit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     row = tx.table(TradeAccountTable).get_order(thread_id)
     if row is None or not row.is_held:
         return True
-    account = accounts.find_order_account(mailbox, order)
+    if find_order_terms(mailbox, order) is None or loading.get_customer_id(mailbox, order) != row.customer_id:
+        return False
+    account = tx.table(TradeAccountTable).get(mailbox.context.member_id, row.customer_id)
     if account is None or account.currency != order.currency or row.balance_minor > get_available_minor(tx, account):
         return False
     tx.table(TradeAccountTable).save_order(row._replace(is_held=0))

@@ -1101,9 +1101,9 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/trade_accounts/accounts.py",
+        "coopnode/sales/customer_accounts.py",
         (
-            " and account.home == get_party_member_id(order.buyer)",
+            " and terms.home == get_party_member_id(order.buyer)",
             "",
             "unit/modules/companies/test_suppliers.py::test_terms_and_balance_follow_a_move_and_the_old_node_loses_them",
         ),

@@ -162,7 +162,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "delivery_days.list": {},
     "delivery_days.remove": {"method": "pick-up"},
     "delivery_days.set": {"method": "pick-up", "weekdays": [1], "time_zone": "UTC", "hours": "", "closed": []},
-    "order.route_deliveries": {},
+    "pickup_route.deliveries": {},
     "pickup_route.list": {},
     "pickup_route.remove": {"name": "van"},
     "pickup_route.set": {"name": "van", "fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]},
