@@ -25,7 +25,6 @@ from coopnode.catalog.schemas import (
     ListingSearchRequest,
     MemberSchema,
     NodeStatusResponse,
-    RfqSchema,
 )
 from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
 from coopnode.common.errors import NodeError
@@ -38,6 +37,8 @@ from coopnode.modules.goal_rooms.schemas import (
     RoomActionResponse,
     RoomResponse,
 )
+from coopnode.modules.rfqs.endpoints import RFQS
+from coopnode.modules.rfqs.schemas import RfqSchema
 from coopnode.modules.shopping.endpoints import SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN
 from coopnode.modules.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
@@ -145,7 +146,7 @@ class ApiClient(HttpTransport):
 
     def list_rfqs(self) -> Iterator[RfqSchema]:
         """Yield members' requests for quotation, newest first."""
-        return (rfq for page in self.iter_pages(endpoints.RFQS) for rfq in page.rfqs)
+        return (rfq for page in self.iter_pages(RFQS) for rfq in page.rfqs)
 
     # Governance
 

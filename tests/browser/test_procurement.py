@@ -9,6 +9,7 @@ from urllib.parse import parse_qs
 from aiohttp import web
 from playwright.async_api import Page, expect
 
+from coopnode.common.features import get_modules
 from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.browser.page_checks import check_page
@@ -46,6 +47,7 @@ async def test_cart_goes_back_to_another_origin(page: Page, tmp_path: Path) -> N
     async with running_node(coop.shops[0]) as shop:
         await shop.node.execute(SetShippingMethod(name="Van", fee_minor=490, currency="EUR"))
         await sign_in_to_company(page, shop)
+        await shop.node.write(lambda tx: tx.modules.enable(get_modules()["punchout"]))
         await page.goto(f"{shop.url}/account/company/punchout")
         await page.get_by_label("Your identity").fill(cxml.IDENTITY)
         secret = await page.get_by_label("Shared secret", exact=True).input_value()

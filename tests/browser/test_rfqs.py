@@ -6,8 +6,8 @@ from pathlib import Path
 
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqs
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
-from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.browser.page_checks import PHONE, check_layout, check_page, expand_details
 from tests.browser.test_order_admin import log_in

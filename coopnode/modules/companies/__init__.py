@@ -21,11 +21,13 @@ MODULE = Module(
             "erase_personal_data",
             "list_retained_records",
             "list_obligations",
+            "order_changed",
         ]
     },
     routes={"account_pages.routes": ["/account/company"]},
     admin_routes={"admin": ["/admin/guests/close-company"]},
     providers={
+        "business_names": {"companies": "operations:list_names"},
         "checkout": {"company": "checkout:PurchaseForm"},
         "guest_command": {"companies": "cli:list_companies", "close-company": "cli:close_company"},
         "local_companies": {"companies": "suppliers:find_company"},

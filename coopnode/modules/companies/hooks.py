@@ -9,14 +9,17 @@ from coopnode.accounts.hooks import BusinessBuyer
 from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import users
+from coopnode.modules.companies import notifications, users
 from coopnode.modules.companies.purchases import CompanyCheckout
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import BuyerRecords, Erasure
+from coopnode.sales.hooks import LocalOrder
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 
 class CompanyMembershipExport(Struct):
@@ -87,3 +90,12 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the companies, whose limits and approvals depend on these hooks."""
     count = len(tx.table(CompanyTable).list_all())
     return [Message("Company accounts: {number}", number=count)] if count else []
+
+
+@sales_hooks.order_changed.implement
+def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
+    """Tell the approvers of a change that needs them."""
+    if row.side == GUEST_SIDE and row.cart_id is not None:
+        notifications.notify_approvers(
+            local.mailbox, local.order, row.cart_id, previous.notified_count if previous else 0
+        )

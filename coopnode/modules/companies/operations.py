@@ -26,6 +26,11 @@ def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompani
     )
 
 
+def list_names(tx: Transaction) -> dict[bytes, str]:
+    """Return the companies' names by key, so that the operator can block one."""
+    return {row.customer_id: row.name for row in tx.table(CompanyTable).list_all()}
+
+
 def close_company(tx: Transaction, context: NodeContext, request: CloseCompany) -> HostedCompanies:
     """Delete a company's account as its administrator could. Raises NotFoundError."""
     for company in tx.table(CompanyTable).list_all():

@@ -34,6 +34,7 @@ MODULE = Module(
     menu=[MenuEntry("purchasing", Message("Goals"), "/admin/rooms", "purchasing:read")],
     providers={
         "signed_table": {"room_entries": "integrity:ENTRIES"},
+        "room_listener": {"goal_rooms": "handlers:handle_new_entries"},
         "api_endpoints": {"goal_rooms": "endpoints:ENDPOINTS"},
         "notification": {"room": "emails:build_notification"},
     },

@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations on goal rooms, requests for quotation (RFQs) and testimonials.
+"""Requests and results of the RPC operations on goal rooms and testimonials.
 
 In requests, `room` is a prefix of a room's ID or title. `seat` selects who acts: 0 is this node's member, and higher
 numbers are the guests that it hosts.
@@ -238,73 +238,6 @@ class EraseRoomGuest(RpcRequest[ErasedGuestData], tag="room.guest.erase"):
     permission = Permission.PURCHASING_WRITE
     room: str
     guest: str
-
-
-# RFQ responses
-
-
-class SentRfqResponse(Struct, kw_only=True):
-    """Confirmation of a response, with the requester and the title of their RFQ."""
-
-    id: str
-    member: str
-    member_name: str
-    title: str
-
-
-class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
-    """Respond to a member's RFQ, replacing any earlier response to it."""
-
-    permission = Permission.PURCHASING_WRITE
-    member: str
-    rfq: str
-    """Key or title prefix."""
-    text: str
-    kind: str = "offer"
-    """`offer`, `help`, or `goal` to discuss the goal first."""
-    skus: Sequence[str] = ()
-
-
-class RfqResponseView(Struct, kw_only=True):
-    """A sent or received response to a request for quotation (RFQ)."""
-
-    id: str
-    member: str
-    """The other member."""
-    member_name: str
-    rfq: str
-    title: str
-    """The RFQ's title; empty if it was withdrawn."""
-    is_rfq_open: bool
-    kind: str
-    text: str
-    skus: list[str]
-    at_ms: int
-    room: str | None
-    delivery_error: str
-    """Why a sent response has not been delivered yet, or empty."""
-
-
-class RfqResponseList(Struct):
-    """The member's RFQ responses, newest first."""
-
-    received: list[RfqResponseView]
-    sent: list[RfqResponseView]
-
-
-class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
-    """List the responses you have received and sent."""
-
-    permission = Permission.PURCHASING_READ
-
-
-class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
-    """Invite the authors of responses to one RFQ to its goal room, creating the room if necessary."""
-
-    permission = Permission.PURCHASING_WRITE
-    responses: Sequence[str]
-    """Each identified by its ID or author."""
-    title: str = ""
 
 
 # Testimonials

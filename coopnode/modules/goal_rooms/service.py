@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.features import get_modules
+from coopnode.common.features import Providers, get_modules
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
@@ -248,19 +248,15 @@ def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = M
 
 # Writing
 
-NewEntriesHook = Callable[[MessageBox, bytes, Sequence[bytes]], None]
-"""Callback invoked with the room ID and the IDs of newly stored entries."""
-NEW_ENTRIES_HOOKS: list[NewEntriesHook] = [
-    lambda *args: get_modules()["goal_rooms"].load("handlers:handle_new_entries")(*args),
-    lambda *args: get_modules()["rfqs"].load("responses:repost_response")(*args),
-]
-"""Set by `node.registry`, because the modules that define the hooks import this one."""
+_LISTENERS = Providers[Callable[[MessageBox, bytes, Sequence[bytes]], None]]("room_listener")
+"""By the name of the module. Called with the room ID and the IDs of newly stored entries."""
 
 
 def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
     """Run the registered hooks for a goal room's *new* log entries, whether written here or received."""
-    for hook in NEW_ENTRIES_HOOKS:
-        hook(mailbox, room_id, new)
+    for name in _LISTENERS.list_names():
+        if mailbox.tx.modules.was_used(get_modules()[name]) and (listener := _LISTENERS.find(name)):
+            listener(mailbox, room_id, new)
 
 
 def create_room(mailbox: MessageBox, fields: Mapping[str, Any], *, seat: int = MEMBER_SEAT) -> LoadedRoom:

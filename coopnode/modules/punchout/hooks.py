@@ -8,14 +8,17 @@ from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.punchout import connections
+from coopnode.modules.punchout import connections, notices
 from coopnode.modules.punchout.tables import PunchOutTable
 from coopnode.p2p import hooks as p2p_hooks
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import Erasure
+from coopnode.sales.hooks import LocalOrder
 from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 
 @account_hooks.find_business.implement
@@ -46,3 +49,10 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the orders for which a procurement system still expects a confirmation or a ship notice."""
     count = tx.table(PunchOutTable).count_open_orders()
     return [Message("Open orders: {number}", number=count)] if count else []
+
+
+@sales_hooks.order_changed.implement
+def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
+    """Keep the procurement system informed."""
+    if row.side == GUEST_SIDE and row.cart_id is not None:
+        notices.queue_notices(local.mailbox, local.thread_id, local.order, row.cart_id)

@@ -1,4 +1,8 @@
-"""Ask sellers for quotes, and respond to other members' requests."""
+"""Requests for quotation (RFQs), which a buyer either posts for all members or sends to chosen sellers.
+
+A posted request (`postings`) is a public catalog record; its private `responses` can lead to a goal room. A sent one
+(`requests`, `company_requests`) is an order thread with each seller, whose quotes can be compared and ordered.
+"""
 
 from coopnode.common.features import Command, MenuEntry, Module
 from coopnode.common.i18n import Message
@@ -8,16 +12,22 @@ MODULE = Module(
     title=Message("Requests for quotation"),
     description=Message("Ask sellers for quotes, and respond to other members' requests."),
     requires=["companies", "goal_rooms", "shopping"],
-    operations={"responses": ["rfq"], "posting": ["rfq"], "operations": ["rfq"]},
+    operations={"operations": ["rfq"]},
     commands={"rfq": Command("cli:rfq", "Buying", "Post and respond to requests for quotation.")},
-    messages={"responses": ["rfq_response"]},
-    admin_routes={"admin": ["/admin/orders", "/admin/rfqs"]},
+    messages={"handlers": ["rfq_response"]},
+    admin_routes={"admin": ["/admin/orders/*/quote", "/admin/rfqs"]},
     menu=[
         MenuEntry("purchasing", Message("Quotes"), "/admin/rfqs/quotes", "purchasing:read"),
         MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read"),
     ],
-    providers={"notification": {"rfq": "emails:build_notification"}},
-    hooks={"hooks": ["erase_personal_data", "list_retained_records"]},
-    routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"]},
-    entry_panels=["cart_actions", "company_tabs"],
+    providers={
+        "room_listener": {"rfqs": "handlers:repost_response"},
+        "api_endpoints": {"rfqs": "endpoints:ENDPOINTS"},
+        "notification": {"rfq": "emails:build_notification"},
+    },
+    hooks={"hooks": ["erase_personal_data", "list_obligations", "order_changed", "list_retained_records"]},
+    routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"], "api": ["/api/v1/rfqs"], "shop": ["/rfqs"]},
+    entry_panels=["cart_actions", "company_tabs", "missing_items", "quote_request", "shopping_list"],
+    panels=["dashboard_warnings"],
+    order_fields=["rfq"],
 )

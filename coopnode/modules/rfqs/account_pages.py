@@ -15,9 +15,7 @@ from coopnode.modules.companies import purchases
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.companies.users import CompanyAccess
-from coopnode.modules.rfqs import company_requests as rfqs
-from coopnode.modules.rfqs import forms as rfq_forms
-from coopnode.modules.rfqs import requests
+from coopnode.modules.rfqs import company_requests, forms, requests
 from coopnode.modules.rfqs.company_requests import RFQS_PATH
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction
@@ -38,7 +36,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         sites = saved_details.list_addresses(tx, access.company.account_id)
         return {
             "rfqs": requests.list_rfqs(MessageBox(tx, context), access.company.account_id),
-            "sellers": rfq_forms.list_sellers(catalog),
+            "sellers": forms.list_sellers(catalog),
             "sites": [(str(key), f"{site.name}, {site.street}, {site.city}") for key, site in sites.items()],
         }
 
@@ -46,7 +44,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         rfq = requests.load_rfq(MessageBox(tx, context), access.company.account_id, request.match_info["id"])
         return {
             "rfq": rfq,
-            "purchases": {answer.order: rfqs.find_purchase(tx, bytes.fromhex(answer.order)) for answer in rfq.answers},
+            "purchases": {
+                answer.order: company_requests.find_purchase(tx, bytes.fromhex(answer.order)) for answer in rfq.answers
+            },
             "cost_centers": [
                 (name, name) for name in tx.table(CompanyTable).list_cost_centers(access.company.account_id)
             ],
@@ -55,26 +55,32 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def start_from_cart(request: web.Request, session: BuyerSession) -> web.Response:
         """Show the form with the cart's items and sellers."""
         cart = await load_cart(node, request)
-        form = await node.read(lambda tx: rfq_forms.build_cart_form(CatalogReader(tx, context), cart))
+        form = await node.read(lambda tx: forms.build_cart_form(CatalogReader(tx, context), cart))
         return await overview.show(request, session, form)
 
     async def send(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Send a request to the chosen sellers."""
-        rfq, site_id = rfq_forms.parse_request(form), rfq_forms.parse_count(form.get("site", ""))
+        rfq, site_id = forms.parse_request(form), forms.parse_count(form.get("site", ""))
         sellers, user_id = [parse_member_id(member) for member in rfq.members], session.user.user_id
-        rfq_id = await node.run_action(lambda tx: rfqs.send_rfq(tx, context, user_id, rfq, sellers, site_id))
+        rfq_id = await node.run_action(
+            lambda tx: company_requests.send_rfq(tx, context, user_id, rfq, sellers, site_id)
+        )
         return see_other(f"{RFQS_PATH}/{rfq_id.hex()}")
 
     async def accept(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Order a quote, or ask for its approval."""
         fields = [form.get(name, "").strip() for name in ("quote", "cost_center", "purchase_order_number")]
         user_id, reference = session.user.user_id, request.match_info["id"]
-        purchase = await node.run_action(lambda tx: rfqs.accept_quote(tx, context, user_id, reference, *fields))
+        purchase = await node.run_action(
+            lambda tx: company_requests.accept_quote(tx, context, user_id, reference, *fields)
+        )
         return see_other(f"{purchases.ORDERS_PATH}/{purchase.number}")
 
     async def close(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Close a request."""
-        await node.run_action(lambda tx: rfqs.close_rfq(tx, context, session.user.user_id, request.match_info["id"]))
+        await node.run_action(
+            lambda tx: company_requests.close_rfq(tx, context, session.user.user_id, request.match_info["id"])
+        )
         return see_other(RFQS_PATH)
 
     overview = CompanyPage(auth, RFQS_PATH, "rfqs", build_list)

@@ -15,14 +15,17 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms.rpc_schemas import AcceptRfqResponses, CreateRoom, ListRfqResponses, RespondToRfq
-from coopnode.modules.rfqs import forms as rfq_forms
-from coopnode.modules.rfqs import operations as quote_operations
-from coopnode.modules.rfqs import requests
-from coopnode.modules.rfqs import responses as rfq_responses
+from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
+from coopnode.modules.rfqs import forms, operations, requests, responses
 from coopnode.modules.rfqs.requests import MEMBER_ACCOUNT
-from coopnode.modules.rfqs.rpc_schemas import CloseRfq
-from coopnode.modules.shopping.rpc_schemas import AddRfq, RemoveRfq
+from coopnode.modules.rfqs.rpc_schemas import (
+    AcceptRfqResponses,
+    AddRfq,
+    CloseRfq,
+    ListRfqResponses,
+    RemoveRfq,
+    RespondToRfq,
+)
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import loading, offers
@@ -46,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the responses to requests for quotation that the member has received and sent."""
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            return structs.asdict(rfq_responses.list_rfq_responses(tx, admin.node.context, ListRfqResponses()))
+            return structs.asdict(responses.list_rfq_responses(tx, admin.node.context, ListRfqResponses()))
 
         return await admin.render_page(request, "admin/rfq_responses.html", build)
 
@@ -74,14 +77,14 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             mailbox = MessageBox(tx, admin.node.context)
             if "id" in request.match_info:
                 return {"rfq": requests.load_rfq(mailbox, MEMBER_ACCOUNT, request.match_info["id"])}
-            listed = {"rfqs": requests.list_rfqs(mailbox, MEMBER_ACCOUNT), "sellers": rfq_forms.list_sellers(catalog)}
+            listed = {"rfqs": requests.list_rfqs(mailbox, MEMBER_ACCOUNT), "sellers": forms.list_sellers(catalog)}
             return {"rfq": None, **listed}
 
         return build
 
     async def send_rfq(request: web.Request, form: Form) -> web.StreamResponse:
         """Ask the chosen sellers for prices."""
-        rfq = await admin.execute(request, rfq_forms.parse_request(form))
+        rfq = await admin.execute(request, forms.parse_request(form))
         return see_other(f"{QUOTES_PATH}/{rfq.id}")
 
     page = AdminPage(admin, QUOTES_PATH, "admin/rfq_quotes.html", load)
@@ -98,20 +101,20 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             context = admin.node.context
             mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
-            row, order = quote_operations.find_received(mailbox, request.match_info["order"])
+            row, order = operations.find_received(mailbox, request.match_info["order"])
             address = loading.load_customer_details(mailbox, order).shipping_address
             return {
                 "rfq": requests.build_view(mailbox, row.thread_id, [row]),
                 "customer": row.customer or catalog.get_member_name(row.member_id),
                 "destination": address and f"{address.postcode} {address.city}, {address.country}",
-                "form": form or rfq_forms.build_answer_form(terms, order, offers.find_offer(tx, order)),
+                "form": form or forms.build_answer_form(terms, order, offers.find_offer(tx, order)),
             }
 
         return build
 
     async def send_quote(request: web.Request, form: Form) -> web.StreamResponse:
         """Answer a request with prices."""
-        rfq = await admin.execute(request, rfq_forms.parse_answer(request.match_info["order"], form))
+        rfq = await admin.execute(request, forms.parse_answer(request.match_info["order"], form))
         return see_other(f"/admin/orders/{rfq.id}", side="seller")
 
     page = AdminPage(admin, ANSWER_PATH, "admin/rfq_answer.html", load)

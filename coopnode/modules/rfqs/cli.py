@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import click
 
-from coopnode.catalog.schemas import RfqSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.modules.goal_rooms.rpc_schemas import AcceptRfqResponses, ListRfqResponses, RespondToRfq, RfqResponseList
 from coopnode.modules.rfqs.rpc_schemas import (
+    AcceptRfqResponses,
+    AddRfq,
     CloseRfq,
     ListRfqQuotes,
+    ListRfqResponses,
+    ListRfqs,
     QuotedItemInput,
     QuoteRfq,
+    RemoveRfq,
+    RespondToRfq,
     RfqQuoteList,
+    RfqResponseList,
     RfqView,
     SendRfq,
 )
-from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
+from coopnode.modules.rfqs.schemas import RfqSchema
 
 SHORT_ID_LENGTH = 12
 

@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import Message
+from coopnode.core import hooks as core_hooks
+from coopnode.core.context import NodeContext
 from coopnode.modules.companies.transfer import abandon_orders
+from coopnode.modules.rfqs import company_requests, operations, postings, requests
+from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import BuyerRecords, Erasure
+from coopnode.sales.hooks import LocalOrder
 from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 
 @guest_hooks.erase_personal_data.implement
@@ -26,3 +35,21 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
 def list_retained_records(tx: Transaction) -> BuyerRecords:
     """Keep the open quotes, which may be valid for longer than a guest's order is stored."""
     return BuyerRecords(order_ids=tx.table(SentRfqTable).list_threads(OrderStatus.QUOTED.value))
+
+
+@core_hooks.list_obligations.implement
+def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
+    """Count the open requests that were posted or sent from here, and those that await this member's quote."""
+    if context.membership is None:
+        return []
+    posted = postings.iter_member_rfqs(tx, CatalogReader(tx, context), context.member_id, context.env.now_ms())
+    count = len(list(posted)) + len(operations.list_quotes(tx, context, ListRfqQuotes()).received)
+    count += sum(len(tx.table(SentRfqTable).list_threads(status.value)) for status in requests.OPEN_STATUSES)
+    return [Message("Open requests: {number}", number=count)] if count else []
+
+
+@sales_hooks.order_changed.implement
+def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
+    """Tell a company's user of a quote."""
+    if row.side == GUEST_SIDE and row.cart_id is not None:
+        company_requests.notify_requester(local.mailbox, local.thread_id, local.order, row.cart_id)

@@ -5,22 +5,37 @@ from __future__ import annotations
 import msgspec
 
 from coopnode.catalog.member_names import resolve_current_member
+from coopnode.catalog.publication_status import get_publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.money import parse_price_input, parse_quantity_input, parse_tax_rate_input
+from coopnode.common.money import parse_money, parse_price_input, parse_quantity_input, parse_tax_rate_input
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.rfqs import requests
+from coopnode.modules.rfqs import postings, requests, responses
 from coopnode.modules.rfqs.requests import MEMBER_ACCOUNT
 from coopnode.modules.rfqs.rpc_schemas import (
+    AcceptRfqResponses,
+    AddRfq,
     CloseRfq,
     ListRfqQuotes,
+    ListRfqResponses,
+    ListRfqs,
+    OpenRfqList,
+    PostedRfq,
     QuotedItemInput,
     QuoteRfq,
+    RemoveRfq,
+    RespondToRfq,
     RfqQuoteList,
     RfqView,
     SendRfq,
 )
+from coopnode.modules.shopping.parser import parse
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_TITLE_BYTES
@@ -33,7 +48,47 @@ from coopnode.sales.orders.offer_schemas import OfferItem
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
-MAX_SCANNED_QUOTES = 500
+MAX_RFQ_DAYS, MAX_SCANNED_QUOTES = 366, 500
+
+
+def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> PostedRfq:
+    """Publish a request for quotation, replacing this member's earlier one with the same title."""
+    line = parse.parse_line(request.item)
+    if line is None or not (line.words or line.code):
+        raise InvalidInputError("Enter what you are looking for, such as: 200 kg rye.")
+    if not 1 <= request.days <= MAX_RFQ_DAYS:
+        raise InvalidInputError("A request must stay open for 1 to {limit} days.", limit=MAX_RFQ_DAYS)
+    if request.kind not in ("", postings.HELP_REQUEST, postings.HELP_OFFER):
+        raise InvalidInputError("The kind must be a request for help, an offer of help, or goods and services.")
+    now_ms, title = context.env.now_ms(), line.words or line.code
+    fields: Json = {"title": title, "updated_at_ms": now_ms, "until_ms": now_ms + request.days * DAY_MS}
+    fields |= {"kind": request.kind} if request.kind else {}
+    fields |= {"location": " ".join(request.location.split())} if request.location.strip() else {}
+    for name, lines in (("text", request.description), ("purpose", request.purpose)):
+        if lines.strip():
+            fields[name] = lines.strip().replace("\r\n", "\n")
+    if request.budget.strip():
+        fields["budget_minor"], fields["currency"] = parse_money(request.budget)
+    if line.quantity is not None:
+        fields |= {"quantity_milli": line.quantity.milli, "unit": line.quantity.unit}
+    key = postings.derive_rfq_key(title)
+    own_records.publish_records(tx, context, [(RFQ, key, fields)])
+    return PostedRfq(get_publication_status(tx, context), key.decode(), title)
+
+
+def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> PublishResult:
+    """Withdraw a request for quotation by its key or title."""
+    for key in (request.rfq.encode(), postings.derive_rfq_key(request.rfq)):
+        if own_records.get_own_record(tx, context, RFQ, key):
+            own_records.publish_records(tx, context, [(RFQ, key, None)])
+            return PublishResult(get_publication_status(tx, context))
+    raise NotFoundError("You have no request for '{title}'.", title=request.rfq)
+
+
+def list_rfqs(tx: Transaction, context: NodeContext, request: ListRfqs) -> OpenRfqList:
+    """Return all members' requests for quotation, newest first."""
+    rfqs = postings.list_rfqs(tx, context, CatalogReader(tx, context))
+    return OpenRfqList([postings.serialize_rfq(rfq, context.env.now_ms()) for rfq in rfqs])
 
 
 def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> RfqView:
@@ -124,6 +179,12 @@ def _parse_line(order: OrderState, line: QuotedItemInput, currency: str) -> Offe
 
 
 OPERATIONS = (
+    mutation(AddRfq, add_rfq),
+    mutation(RemoveRfq, remove_rfq),
+    query(ListRfqs, list_rfqs),
+    mutation(RespondToRfq, responses.respond_to_rfq),
+    query(ListRfqResponses, responses.list_rfq_responses),
+    mutation(AcceptRfqResponses, responses.accept_rfq_responses),
     mutation(SendRfq, send_rfq),
     query(ListRfqQuotes, list_quotes),
     mutation(QuoteRfq, quote_rfq),

@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations for requests for quotation (RFQs) to chosen sellers."""
+"""Requests and results of the RPC operations for requests for quotation (RFQs)."""
 
 from __future__ import annotations
 
@@ -7,12 +7,17 @@ from typing import Annotated
 
 from msgspec import Struct
 
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
-from coopnode.common.inputs import Argument
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.modules.goal_rooms.schemas import RoomResponse
+from coopnode.modules.rfqs.schemas import RfqSchema
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.schemas import PostalAddress
+
+# Requests to chosen sellers
 
 
 class OfferedItem(Struct):
@@ -139,3 +144,115 @@ class CloseRfq(RpcRequest[RfqView], tag="rfq.close"):
 
     permission = Permission.PURCHASING_WRITE
     rfq: Annotated[str, Argument("REQUEST")]
+
+
+# Requests that are posted for all members
+
+
+class PostedRfq(PublishResult):
+    """The record key and title of a new RFQ."""
+
+    key: str
+    title: str
+
+
+class OpenRfqList(Struct):
+    """All members' open requests for quotation (RFQs), newest first."""
+
+    rfqs: list[RfqSchema]
+
+
+class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
+    """Post a public request for ITEM, written like a shopping list line."""
+
+    permission = Permission.PURCHASING_WRITE
+    item: str
+    """Written as a shopping list line, such as "200 kg rye"."""
+    description: Annotated[str, Option("Description.")] = ""
+    days: Annotated[int, Option("Days until the request expires.", limits=(1, 366), show_default=True)] = 30
+    purpose: Annotated[str, Option("The intended purpose, if you do not know which product you need.")] = ""
+    location: Annotated[str, Option("Where you need it.")] = ""
+    budget: Annotated[str, Option("Budget, such as '1200 EUR'.")] = ""
+    """An amount with its currency, such as "1200 EUR"."""
+    kind: Annotated[
+        str, Option("Ask for help or offer it, instead of requesting a product.", choices=("help", "offer"))
+    ] = ""
+    """Either "help" to ask for help, "offer" to offer it, or empty for goods and services."""
+
+
+class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
+    """Withdraw a request."""
+
+    permission = Permission.PURCHASING_WRITE
+    rfq: Annotated[str, Argument("REQUEST")]
+    """Its key or title."""
+
+
+class ListRfqs(RpcRequest[OpenRfqList], tag="rfq.list"):
+    """Return all members' open requests for quotation (RFQs)."""
+
+    permission = Permission.PURCHASING_READ
+
+
+class SentRfqResponse(Struct, kw_only=True):
+    """Confirmation of a response, with the requester and the title of their RFQ."""
+
+    id: str
+    member: str
+    member_name: str
+    title: str
+
+
+class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
+    """Respond to a member's RFQ, replacing any earlier response to it."""
+
+    permission = Permission.PURCHASING_WRITE
+    member: str
+    rfq: str
+    """Key or title prefix."""
+    text: str
+    kind: str = "offer"
+    """`offer`, `help`, or `goal` to discuss the goal first."""
+    skus: Sequence[str] = ()
+
+
+class RfqResponseView(Struct, kw_only=True):
+    """A sent or received response to a request for quotation (RFQ)."""
+
+    id: str
+    member: str
+    """The other member."""
+    member_name: str
+    rfq: str
+    title: str
+    """The RFQ's title; empty if it was withdrawn."""
+    is_rfq_open: bool
+    kind: str
+    text: str
+    skus: list[str]
+    at_ms: int
+    room: str | None
+    delivery_error: str
+    """Why a sent response has not been delivered yet, or empty."""
+
+
+class RfqResponseList(Struct):
+    """The member's RFQ responses, newest first."""
+
+    received: list[RfqResponseView]
+    sent: list[RfqResponseView]
+
+
+class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
+    """List the responses you have received and sent."""
+
+    permission = Permission.PURCHASING_READ
+
+
+class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
+    """Invite the authors of responses to one RFQ to its goal room, creating the room if necessary."""
+
+    permission = Permission.PURCHASING_WRITE
+    responses: Sequence[str]
+    """Each identified by its ID or author."""
+    title: str = ""

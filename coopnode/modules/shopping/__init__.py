@@ -23,7 +23,7 @@ MODULE = Module(
     },
     routes={
         "account_pages": ["/account/lists"],
-        "shop.lists": ["/list$", "/rfqs"],
+        "shop.lists": ["/list$"],
         "shop.trips": ["/list/"],
         "api": ["/api/v1/shopping-lists/"],
     },

@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations on shopping lists and requests for quotation (RFQs)."""
+"""Requests and results of the RPC operations on shopping lists."""
 
 from __future__ import annotations
 
@@ -6,9 +6,6 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.catalog.schemas import RfqSchema
-from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.shopping.schemas import (
@@ -61,19 +58,6 @@ class ProductPreferenceView(Struct):
     """The item's GTIN or normalized words."""
     only: list[int]
     exclude: list[int]
-
-
-class PostedRfq(PublishResult):
-    """The record key and title of a new RFQ."""
-
-    key: str
-    title: str
-
-
-class OpenRfqList(Struct):
-    """All members' open requests for quotation (RFQs), newest first."""
-
-    rfqs: list[RfqSchema]
 
 
 class SaveShoppingList(RpcRequest[SavedListView], tag="shopping_list.add"):
@@ -142,35 +126,3 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
     substitutes: bool = False
     criteria: tuple[str, ...] = ()
     solver_time_s: Annotated[int, Meta(ge=0, le=MAX_MEMBER_SOLVER_S)] = 0
-
-
-class AddRfq(RpcRequest[PostedRfq], tag="rfq.add"):
-    """Post a public request for ITEM, written like a shopping list line."""
-
-    permission = Permission.PURCHASING_WRITE
-    item: str
-    """Written as a shopping list line, such as "200 kg rye"."""
-    description: Annotated[str, Option("Description.")] = ""
-    days: Annotated[int, Option("Days until the request expires.", limits=(1, 366), show_default=True)] = 30
-    purpose: Annotated[str, Option("The intended purpose, if you do not know which product you need.")] = ""
-    location: Annotated[str, Option("Where you need it.")] = ""
-    budget: Annotated[str, Option("Budget, such as '1200 EUR'.")] = ""
-    """An amount with its currency, such as "1200 EUR"."""
-    kind: Annotated[
-        str, Option("Ask for help or offer it, instead of requesting a product.", choices=("help", "offer"))
-    ] = ""
-    """Either "help" to ask for help, "offer" to offer it, or empty for goods and services."""
-
-
-class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
-    """Withdraw a request."""
-
-    permission = Permission.PURCHASING_WRITE
-    rfq: Annotated[str, Argument("REQUEST")]
-    """Its key or title."""
-
-
-class ListRfqs(RpcRequest[OpenRfqList], tag="rfq.list"):
-    """Return all members' open requests for quotation (RFQs)."""
-
-    permission = Permission.PURCHASING_READ

@@ -1,17 +1,15 @@
-"""Convert line matches, trip plans and RFQs to their API schemas."""
+"""Convert line matches and trip plans to their API schemas."""
 
 from __future__ import annotations
 
 from coopnode.catalog.listing_views import require_price
-from coopnode.catalog.schemas import PriceSchema, RfqSchema
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.seller_share import share_first_page
-from coopnode.modules.rfqs.records import PublishedRfq
-from coopnode.modules.shopping import labels, pack_counts
+from coopnode.modules.shopping import labels
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.models import get_line_key
 from coopnode.modules.shopping.optimality import OptimalityReport
 from coopnode.modules.shopping.pack_counts import RequiredAmount
-from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.schemas import (
     ListCandidateSchema,
     ListLineSchema,
@@ -87,26 +85,6 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
             for item in trip.unfulfilled
         ),
         optimality=None if trip.optimality is None else _serialize_optimality(trip.optimality, trip.currency),
-    )
-
-
-def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> RfqSchema:
-    """Serialize a request for quotation."""
-    required = pack_counts.get_required_amount(ShoppingListLine("", "", rfq.quantity))
-    return RfqSchema(
-        member=rfq.member,
-        member_name=rfq.member_name,
-        key=rfq.key,
-        title=rfq.title,
-        description=rfq.text,
-        amount="" if rfq.quantity is None else labels.format_required_amount(required),
-        updated_at_ms=rfq.updated_at_ms,
-        age_s=(now_ms - rfq.updated_at_ms) // 1_000,
-        expires_at_ms=rfq.expires_at_ms,
-        kind=rfq.kind,
-        purpose=rfq.purpose,
-        location=rfq.location,
-        budget=None if rfq.budget is None else PriceSchema.from_minor(*rfq.budget),
     )
 
 

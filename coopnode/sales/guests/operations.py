@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import msgspec
 from msgspec.structs import asdict, replace
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.features import Providers
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.proposal_builder import resolve_member
-from coopnode.modules.companies.tables import CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -31,6 +33,9 @@ from coopnode.storage.tables.orders import OrderFilter
 MAX_DAYS = 365
 PENDING_STATUSES = (OrderStatus.REQUESTED.value, OrderStatus.QUOTED.value, OrderStatus.ORDERED.value)
 OPEN_STATUSES = (OrderStatus.ORDERED.value, OrderStatus.ACCEPTED.value, OrderStatus.SHIPPED.value)
+
+_BUSINESS_NAMES = Providers[Callable[[Transaction], dict[bytes, str]]]("business_names")
+"""Name the organizations that buy on this site, by customer ID."""
 
 
 def get_guest_settings(tx: Transaction, _context: NodeContext, _: GetGuestSettings) -> GuestSettingsView:
@@ -85,7 +90,7 @@ def _identify_by_order(tx: Transaction, context: NodeContext, request: BlockBuye
 
 def _find_buyer(tx: Transaction, context: NodeContext, text: str) -> BlockedBuyer:
     catalog, known = CatalogReader(tx, context), blocklist.load_blocked(tx)
-    companies = {row.customer_id: row.name for row in tx.table(CompanyTable).list_all()}
+    companies = {key: name for list_names in _BUSINESS_NAMES.load_all() for key, name in list_names(tx).items()}
     companies |= customer_accounts.get_accounts(tx).list_names(context.member_id)
     known |= {key.hex(): BlockedBuyer(key.hex(), "company", name) for key, name in companies.items()}
     for member_id in context.require_membership().roster.members:

@@ -6,12 +6,9 @@ When a guest on this node buys from the node's own member, both sides are local 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
 
 from coopnode.common import features
-from coopnode.common.features import get_modules
 from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.modules.companies import notifications as company_emails
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -50,11 +47,6 @@ GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
 """Messages that the buyer or seller may send per order. Each new one replays the order's whole history."""
-PURCHASE_HOOKS: list[Callable[[MessageBox, bytes, OrderState, bytes], None]] = [
-    lambda *args: get_modules()["punchout"].load("notices:queue_notices")(*args),
-    lambda *args: get_modules()["rfqs"].load("company_requests:notify_requester")(*args),
-]
-"""Called with the order's ID, its state and its checkout's ID whenever a purchase on this node may have changed."""
 
 
 def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
@@ -204,8 +196,6 @@ def _index_order(
         0 if previous is None else previous.notified_count,
         checkout_id=checkout_id,
     )
-    if side_name == GUEST_SIDE:
-        company_emails.notify_approvers(mailbox, order, checkout_id, 0 if previous is None else previous.notified_count)
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(mailbox, thread_id, order, previous)
     row = OrderRow(
@@ -233,9 +223,6 @@ def _index_order(
     hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
     if side is OrderSide.SELLER:  # after the hooks, since credit secures a booking
         delivery_days.sync_booking(tx, thread_id, order, expiry.get_shown_status(order))
-    if side is OrderSide.BUYER and checkout_id is not None:
-        for hook in PURCHASE_HOOKS:
-            hook(mailbox, thread_id, order, checkout_id)
 
 
 def run_order_tasks(mailbox: MessageBox) -> None:

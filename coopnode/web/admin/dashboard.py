@@ -15,8 +15,6 @@ from coopnode.governance.views import GovernanceView
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.moderation import decisions
-from coopnode.modules.goal_rooms.rpc_schemas import ListRfqResponses
-from coopnode.modules.rfqs import responses as rfq_responses
 from coopnode.node import operations as node_operations
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
@@ -71,10 +69,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),
                 "publication": publication_status.get_publication_status(tx, node.context),
-                "rfq_response_count": sum(
-                    response.room is None and response.is_rfq_open
-                    for response in rfq_responses.list_rfq_responses(tx, node.context, ListRfqResponses()).received
-                ),
             }
 
         return await admin.render_page(request, "admin/dashboard.html", build)

@@ -143,12 +143,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             to_json_ld=lambda value: json_ld.build_organization(value, get_site_url(node), coop=membership.roster.name),
         )
 
-    async def list_rfqs(request: web.Request) -> web.Response:
-        """Return the members' requests for quotation."""
-        require_coop(node)
-        paging = parse_query(request, PaginationRequest)
-        return await respond(request, lambda tx, catalog: get_rfq_page(node, tx, catalog, paging.limit, paging.offset))
-
     async def get_status(request: web.Request) -> web.Response:
         """Return the node's identity and replication status."""
         snapshot = peer_status.take_snapshot(node)
@@ -185,7 +179,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(endpoints.PROVED_LISTING, get_listing_with_proof)
     yield from bind_operation(endpoints.MEMBERS, list_members)
     yield from bind_operation(endpoints.MEMBER, get_member)
-    yield from bind_operation(endpoints.RFQS, list_rfqs)
     yield from bind_operation(endpoints.STATUS, get_status)
     yield from bind_operation(endpoints.OPENAPI_DOCUMENT, get_openapi_document)
 
@@ -300,23 +293,6 @@ def msgpack_response(body: bytes) -> web.Response:
 def get_site_url(node: NodeRuntime) -> str:
     """Return the site's public base URL without a trailing slash."""
     return node.context.config.public_url.rstrip("/") or node.url
-
-
-def get_rfq_page(
-    node: NodeRuntime, tx: Transaction, catalog: CatalogReader, limit: int, offset: int, *, help_last: bool = False
-) -> Json:
-    """Return one page of the members' requests for quotation.
-
-    Members can also post requests for help and offers of help. `help_last` sorts those to the end.
-    """
-    from coopnode.modules.rfqs import records as shopping_rfqs
-    from coopnode.modules.shopping import views as shopping_views
-
-    rfqs, now_ms = shopping_rfqs.list_rfqs(tx, node.context, catalog), node.context.env.now_ms()
-    if help_last:
-        rfqs.sort(key=lambda rfq: ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER).index(rfq.kind))
-    items = [shopping_views.serialize_rfq(rfq, now_ms) for rfq in rfqs[offset : offset + limit]]
-    return {"total": len(rfqs), "limit": limit, "offset": offset, "rfqs": items}
 
 
 def require_coop(node: NodeRuntime) -> CoopMembership:

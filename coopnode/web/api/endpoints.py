@@ -198,9 +198,6 @@ PROVED_LISTING: ApiEndpoint[ApiResponse] = ApiEndpoint(
     media_type=MSGPACK,
     can_return_404=True,
 )
-RFQS = ApiEndpoint(
-    "rfqs", "/api/v1/rfqs", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
-)
 CART_ESTIMATE = ApiEndpoint(
     "cart_estimate",
     "/api/v1/cart/estimate",

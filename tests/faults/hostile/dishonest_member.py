@@ -31,7 +31,7 @@ from unittest.mock import patch
 from urllib.parse import quote
 
 from coopnode.governance.rpc_schemas import CreateProposal
-from coopnode.modules.shopping.rpc_schemas import AddRfq
+from coopnode.modules.rfqs.rpc_schemas import AddRfq
 from coopnode.p2p.messaging.send_receive import RECOVERY_GRACE_MS
 from coopnode.protocol.catalog.quota import DEFAULT_QUOTAS, QuotaTier
 from coopnode.sales.orders.rpc_schemas import BuyItems

@@ -15,6 +15,7 @@ from urllib.parse import parse_qsl, unquote, urlencode, urljoin, urlsplit
 from lxml import html
 
 from coopnode.accounts.buyers import sign_in
+from coopnode.common.features import get_modules
 from coopnode.common.schemas import get_query_schemas
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.rpc_schemas import SetProfile
@@ -88,6 +89,7 @@ class SiteCrawler:
         return seeds
 
     def _sign_in(self, tx: Transaction, role: str) -> str:
+        tx.modules.enable(get_modules()["punchout"])
         context, email = self._honest.node.context, f"{role}@round{self._round}.example"
         if role == "company":
             create_company(tx, context, email)

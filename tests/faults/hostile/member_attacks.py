@@ -19,7 +19,7 @@ from coopnode.catalog import forwarded_searches as searches
 from coopnode.catalog.models import ProductCode, SearchLocation, SearchQuery
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.service import load_room
-from coopnode.modules.rfqs.records import derive_rfq_key
+from coopnode.modules.rfqs.postings import derive_rfq_key
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.features import get_modules
 from coopnode.common.text import parse_json
 from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.importers.xml_reader import XmlRecord, open_xml
@@ -38,6 +39,7 @@ async def test_requests_over_a_limit_are_refused(tmp_path: Path) -> None:
     nested, upload = nest_in_mime(HttpInput("POST", ""), "related", 300, 100_000), encode_upload(b"flour;2")
     with closing(LocalCoop(tmp_path)) as coop:
         async with running_node(coop.create("Mill")[0]) as shop:
+            await shop.node.write(lambda tx: tx.modules.enable(get_modules()["punchout"]))
             for path, content_type, body, expected in (
                 ("/punchout/cxml", nested.content_type, nested.body, "malformed"),
                 ("/punchout/cxml", XML, b"<cXML%b/>" % ATTRIBUTES, "too many elements"),

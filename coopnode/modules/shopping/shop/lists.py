@@ -26,7 +26,6 @@ from coopnode.modules.shopping.service import ShoppingService
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors
-from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.request_bodies import (
@@ -37,7 +36,6 @@ from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 
 PATH = "/list"
-RFQS_PER_PAGE = 50
 MultiForm = Mapping[str, Sequence[str]]
 """Form values by field name. An uploaded file is represented by its text."""
 
@@ -112,16 +110,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         }
         return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
 
-    async def show_rfqs(request: web.Request) -> web.Response:
-        """Show the members' open requests for quotation."""
-        offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
-
-        def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            return catalog_api.get_rfq_page(node, tx, catalog, RFQS_PER_PAGE, offset, help_last=True)
-
-        return await render_page(node, cache, request, "admin/rfqs.html", build)
-
-    return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.get("/rfqs", show_rfqs)]
+    return [web.get(PATH, show_list_form), web.post(PATH, show_matches)]
 
 
 async def read_multi_form(request: web.Request) -> MultiForm:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqs
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
-from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin

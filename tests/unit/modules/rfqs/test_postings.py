@@ -7,8 +7,8 @@ from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
-from coopnode.modules.rfqs import records as rfqs
-from coopnode.modules.shopping.rpc_schemas import AddRfq
+from coopnode.modules.rfqs import postings as rfqs
+from coopnode.modules.rfqs.rpc_schemas import AddRfq
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.protocol.encoding import encode

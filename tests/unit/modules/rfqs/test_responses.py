@@ -11,14 +11,16 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.integrations.rpc_schemas import AddWebhook
 from coopnode.integrations.webhooks import add_webhook
-from coopnode.modules.goal_rooms.rpc_schemas import (
+from coopnode.modules.rfqs import handlers
+from coopnode.modules.rfqs.rpc_schemas import (
     AcceptRfqResponses,
+    AddRfq,
     ListRfqResponses,
+    ListRfqs,
+    RemoveRfq,
     RespondToRfq,
 )
-from coopnode.modules.rfqs import responses as rfq_responses
 from coopnode.modules.rfqs.tables import RfqResponseTable
-from coopnode.modules.shopping.rpc_schemas import AddRfq, ListRfqs, RemoveRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response
@@ -200,8 +202,8 @@ def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnv
 def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
     publish_rfq(room_env)
     publish_rfq(room_env, item="rye")
-    monkeypatch.setattr(rfq_responses, "MAX_RESPONSES_PER_DAY", 1)
-    monkeypatch.setattr(rfq_responses, "MAX_RESPONSE_REVISIONS", 2)
+    monkeypatch.setattr(handlers, "MAX_RESPONSES_PER_DAY", 1)
+    monkeypatch.setattr(handlers, "MAX_RESPONSE_REVISIONS", 2)
     for text in ("one", "two", "three"):
         send_response(room_env, "solar", text)
     send_response(room_env, "solar", rfq="rye")

@@ -11,9 +11,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.seller_share import share_first_page
+from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.modules.shopping.parser.models import LineQuantity
+from coopnode.modules.rfqs.schemas import RfqSchema
+from coopnode.modules.shopping import labels, pack_counts
+from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import RFQ
@@ -108,3 +112,37 @@ def build_rfq(fields: Mapping[str, Any], member: str, name: str, key: str, now_m
         fields.get("location", ""),
         (fields["budget_minor"], fields["currency"]) if "budget_minor" in fields else None,
     )
+
+
+def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> RfqSchema:
+    """Serialize a request for quotation."""
+    required = pack_counts.get_required_amount(ShoppingListLine("", "", rfq.quantity))
+    return RfqSchema(
+        member=rfq.member,
+        member_name=rfq.member_name,
+        key=rfq.key,
+        title=rfq.title,
+        description=rfq.text,
+        amount="" if rfq.quantity is None else labels.format_required_amount(required),
+        updated_at_ms=rfq.updated_at_ms,
+        age_s=(now_ms - rfq.updated_at_ms) // 1_000,
+        expires_at_ms=rfq.expires_at_ms,
+        kind=rfq.kind,
+        purpose=rfq.purpose,
+        location=rfq.location,
+        budget=None if rfq.budget is None else PriceSchema.from_minor(*rfq.budget),
+    )
+
+
+def get_rfq_page(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, limit: int, offset: int, *, help_last: bool = False
+) -> Json:
+    """Return one page of the members' requests for quotation.
+
+    Members can also post requests for help and offers of help. `help_last` sorts those to the end.
+    """
+    rfqs, now_ms = list_rfqs(tx, context, catalog), context.env.now_ms()
+    if help_last:
+        rfqs.sort(key=lambda rfq: ("", HELP_REQUEST, HELP_OFFER).index(rfq.kind))
+    items = [serialize_rfq(rfq, now_ms) for rfq in rfqs[offset : offset + limit]]
+    return {"total": len(rfqs), "limit": limit, "offset": offset, "rfqs": items}

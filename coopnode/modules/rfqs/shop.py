@@ -1,0 +1,31 @@
+"""The public list of requests for quotation."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.modules.rfqs import postings
+from coopnode.storage import Transaction
+from coopnode.web.api import catalog as catalog_api
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.container import WebServices
+
+RFQS_PER_PAGE = 50
+
+
+def create_routes(services: WebServices) -> list[web.RouteDef]:
+    """Return its route."""
+    node, cache = services.node, services.cache
+
+    async def show_rfqs(request: web.Request) -> web.Response:
+        """Show the members' open requests for quotation."""
+        offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return postings.get_rfq_page(tx, node.context, catalog, RFQS_PER_PAGE, offset, help_last=True)
+
+        return await render_page(node, cache, request, "shop/rfqs.html", build)
+
+    return [web.get("/rfqs", show_rfqs)]
