@@ -106,6 +106,7 @@ nav:
       - reference/using-the-api.md
       - reference/http-api.md
   - Development:
+      - development/modules.md
       - development/testing.md
       - development/design-system.md
       - development/integrations.md

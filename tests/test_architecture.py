@@ -11,11 +11,13 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import permutations
 from pathlib import Path
 
 import grimp
 import pytest
 
+from coopnode.common.features import get_index, get_modules
 from tests.conftest import BATCH_PATHS, FAST_PATHS, LONG_PATHS, SLOW_PATHS
 from tests.tools.dependencies import read_requirements
 
@@ -165,6 +167,48 @@ def test_no_import_cycles() -> None:
     graph = grimp.build_graph("coopnode", exclude_type_checking_imports=True, cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     graphlib.TopologicalSorter(imports).prepare()  # Raises CycleError, which lists the cycle.
+
+
+def test_modules_import_only_what_they_require() -> None:
+    """The layers contract in setup.cfg keeps the base from importing any of them."""
+
+    def list_required(name: str) -> set[str]:
+        return {name}.union(*map(list_required, get_modules()[name].requires))
+
+    graph = grimp.build_graph("coopnode", cache_dir=None)
+    assert [
+        (importer.name, imported.name)
+        for importer, imported in permutations(get_modules().values(), 2)
+        if imported.name not in list_required(importer.name)
+        and graph.direct_import_exists(importer=importer.package, imported=imported.package, as_packages=True)
+    ] == []
+
+
+def test_manifests_list_exactly_the_implemented_hooks() -> None:
+    sources = {path: path.read_text("utf-8") for path in (ROOT / "coopnode").rglob("*.py")}
+    declared = re.findall(r"@Hook\ndef (\w+)", "".join(sources.values()))
+    assert len(declared) == len(set(declared)) <= 20
+    assert set(declared) == get_index("hooks").keys()
+    assert {(path, name) for path, text in sources.items() for name in re.findall(r"\.implement\ndef (\w+)", text)} == {
+        (manifest.directory / f"{file.replace('.', '/')}.py", name)
+        for name, files in get_index("hooks").items()
+        for manifest, file in files
+    }
+
+
+def test_every_panel_has_a_template_and_a_slot() -> None:
+    templates = "".join(path.read_text("utf-8") for path in (ROOT / "coopnode").rglob("*.html"))
+    for name, module in get_modules().items():
+        slots = {*module.panels, *module.entry_panels}
+        assert slots == {path.stem for path in module.directory.glob(f"templates/panels/{name}/*.html")}
+        assert slots <= set(re.findall(r'panels\("(\w+)"', templates))
+
+
+def test_architecture_picture_shows_every_package() -> None:
+    picture = (
+        (ROOT / "docs/concepts/architecture.md").read_text("utf-8").partition("## Inside a node")[2].split("```")[1]
+    )
+    assert set(re.findall(r"(\w+)/", picture)) == {path.parent.name for path in ROOT.glob("coopnode/*/__init__.py")}
 
 
 def test_slow_and_fast_paths_exist() -> None:

@@ -10,8 +10,6 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-from opening_hours import OpeningHours, validate
-
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.search import tokenizer
 from coopnode.common import i18n
@@ -44,6 +42,8 @@ def parse_opening_hours(text: str) -> str:
 
     Raises InvalidInputError if they cannot be parsed.
     """
+    from opening_hours import validate  # a large library
+
     plain = " ".join(text.replace("\n", "; ").split()).strip("; ")
     for candidate in (plain, _normalize_hours(plain)):
         if validate(candidate):
@@ -89,6 +89,8 @@ def parse_local_time(text: str) -> datetime:
 
 @lru_cache(maxsize=4_096)
 def _lookup_time_zone(lat_e2: int, lon_e2: int) -> ZoneInfo | None:
+    from opening_hours import OpeningHours  # a large library
+
     begin = datetime(2027, 1, 1, tzinfo=ZoneInfo("UTC"))
     try:
         always = OpeningHours("24/7", coords=(lat_e2 / 100, lon_e2 / 100))

@@ -21,7 +21,7 @@ TOPICS = {
 }
 EVERYDAY_COMMANDS = {
     "Daily work": ("stock", "order", "vote", "search", "treasury", "login"),
-    "Setting up": ("init", "coop", "profile", "shipping", "payment", "demo"),
+    "Setting up": ("init", "coop", "profile", "shipping", "payment", "feature", "demo"),
     "Running the node": ("run", "stop", "status", "config", "backup", "doctor"),
 }
 """What `coopnode --help` lists. `coopnode help --all` lists `TOPICS`."""

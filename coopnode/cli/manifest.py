@@ -64,6 +64,9 @@ MANIFEST = Manifest(
             "commands.status:takeover", "Network", "Resume publishing here after two nodes used your keys."
         ),
         "config": Command("commands.config:config_group", "Administration", "Show and change this node's settings."),
+        "feature": Command(
+            "commands.feature:feature", "Administration", "List optional features, and switch them on or off."
+        ),
         "user": Command("commands.user:user", "Administration", "Manage who can log in, and read the audit log."),
         "token": Command("commands.token:token", "Administration", "Manage tokens for the admin API."),
         "webhook": Command(

@@ -59,6 +59,7 @@ MANIFEST = Manifest(
         "admin.inventory_import": ["/admin/stock"],
         "admin.inventory_export": ["/admin/stock"],
         "admin.integrations": ["/admin/tokens", "/admin/webhooks"],
+        "admin.features": ["/admin/features"],
         "admin.jobs": ["/admin/jobs"],
         "admin.profile": ["/admin/profile"],
         "admin.shipping": ["/admin/shipping"],

@@ -260,6 +260,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "admin-moderation-log": "/admin/moderation/log",
         "admin-tokens": "/admin/tokens",
         "admin-settings-overview": "/admin/settings",
+        "admin-features": "/admin/features",
         "admin-jobs": "/admin/jobs",
         "admin-webhooks": "/admin/webhooks",
         "own-discounts": "/admin/discounts",

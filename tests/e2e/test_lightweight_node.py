@@ -49,5 +49,9 @@ def test_features_are_loaded_by_their_first_request(tmp_path: Path) -> None:
             assert list_modules_after(f"{url}/api/v1/products?q=flour").intersection(DEFERRED_MODULES) == set()
             loaded = list_modules_after(f"{url}/")
             assert ("jinja2" in loaded, "coopnode.web.admin.dashboard" in loaded) == (True, False)
+            for path in ("/robots.txt", "/?q=flour", "/cart", "/members", "/login"):
+                assert [
+                    name for name in list_modules_after(url + path) if re.match(r"coopnode\.modules\.\w+\.", name)
+                ] == []
         finally:
             node.terminate()

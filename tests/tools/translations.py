@@ -95,6 +95,7 @@ ERROR_SOURCES = (
     "coopnode/inventory",
     "coopnode/catalog/opening_hours.py",
     "coopnode/modules",
+    "coopnode/node/feature_operations.py",
     "coopnode/node/https",
     "coopnode/node/scheduled_backups.py",
     "coopnode/node/settings.py",

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import asdict
 
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.inventory.exporters.operations import get_seller_info
@@ -18,7 +18,6 @@ from coopnode.modules.feeds.rpc_schemas import (
     AddFeed,
     FeedList,
     FeedLog,
-    FeedSaleView,
     FeedView,
     FeedWebhook,
     GetFeedLog,
@@ -31,7 +30,8 @@ from coopnode.modules.feeds.rpc_schemas import (
 )
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
-from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleTable
+from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
 
@@ -118,32 +118,6 @@ def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> F
     tx.table(FeedTable).delete(request.name)
     tx.meta.set(models.CONFIRMED_DOUBTS_PREFIX + request.name, None)
     return feed
-
-
-def build_sale_view(sale: FeedSaleRow) -> FeedSaleView:
-    """Return a sale with the status of its stock update in the feed's source system."""
-    return FeedSaleView(
-        sku=sale.sku,
-        location=sale.location,
-        quantity_change=sale.quantity_change,
-        sold_at_ms=sale.sold_at_ms,
-        status=sale.status.value,
-        remaining_stock=sale.remaining_stock or None,
-        error_message=sale.last_error,
-    )
-
-
-def get_last_run(tx: Transaction, name: str) -> FeedRunResult | None:
-    """Return a feed's latest log entry, or None if it has not run yet."""
-    return next(map(parse_log_entry, tx.table(FeedTable).list_runs(name, 1)), None)
-
-
-def require_feed(tx: Transaction, name: str) -> FeedRow:
-    """Return a feed by name. Raises NotFoundError."""
-    row = tx.table(FeedTable).get(name)
-    if row is None:
-        raise NotFoundError("Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.", name=name)
-    return row
 
 
 def _has_same_source(before: models.FeedConfig, after: models.FeedConfig) -> bool:

@@ -38,11 +38,11 @@ from coopnode.modules.feeds.download import (
 )
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
-from coopnode.modules.feeds.operations import build_sale_view, get_last_run, require_feed
 from coopnode.modules.feeds.rpc_schemas import FeedSaleView, ReportFeedSale
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
 from coopnode.modules.feeds.safety_checks import FeedImpact
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
+from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
 from coopnode.modules.feeds.writeback.service import SalesWriteback, deduct_pending_sales
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.durations import MINUTE_S

@@ -6,7 +6,9 @@ from coopnode.common.i18n import Message
 MODULE = Module(
     __name__,
     title=Message("Card payments"),
-    description=Message("Accept cards and wallets through your own Stripe account."),
+    description=Message(
+        "Accept cards and wallets through your own Stripe account. Set it up under Settings, Payments."
+    ),
     is_opt_in=True,
     jobs={"jobs": ["stripe"]},
     routes={"api": ["/webhooks/stripe"]},

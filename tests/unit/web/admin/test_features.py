@@ -1,0 +1,79 @@
+"""A shop sees the features that it uses, and switches them on and off without losing anything."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.features import get_modules
+from coopnode.modules.feeds.rpc_schemas import AddFeed, RemoveFeed
+from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
+from coopnode.node.rpc_schemas import EnableFeature, ListFeatures
+from coopnode.storage import Transaction
+from coopnode.web.rendering import panels
+from coopnode.web.rendering.panels import report_failure
+from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
+from tests.unit.web.harness import RunningNode
+
+__all__ = ["coop", "member", "node"]
+
+
+async def list_destinations(member: AdminSession) -> set[str]:
+    return set(re.findall(r'href="(/(?:admin|votes|quick-order)[^"]*)', (await member.get("/admin/jobs")).text))
+
+
+async def list_enabled(node: RunningNode) -> list[str]:
+    return [view.name for view in (await node.node.execute(ListFeatures())).features if view.is_enabled]
+
+
+async def test_menu_follows_the_features(node: RunningNode, member: AdminSession) -> None:
+    base = await list_destinations(member)
+    assert 20 < len(base) <= 25
+    for path in base:
+        await member.get(path)
+    assert await list_enabled(node) == []
+    for name, module in get_modules().items():
+        assert (await member.post_form("/admin/features/enable", name=name)).status == 303
+        settings = (await member.get("/admin/settings")).text
+        for entry in module.menu:
+            assert f'href="{entry.path}"' in settings
+            assert (await member.get(entry.path)).status == 200
+        assert (await member.post_form("/admin/features/disable", name=name)).status == 303
+    assert await list_destinations(member) == base
+
+
+async def test_obligations_are_named(node: RunningNode, member: AdminSession, tmp_path: Path) -> None:
+    (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
+    await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
+    refused = await member.post_form("/admin/features/disable", name="feeds")
+    assert (refused.status, await list_enabled(node)) == (400, ["feeds"])
+    assert "Feed: till" in refused.text
+    await node.node.execute(RemoveFeed("till"))
+    assert (await member.post_form("/admin/features/disable", name="feeds")).status == 303
+    assert "no feature named" in (await member.post_form("/admin/features/enable", name="bnak")).text
+
+
+async def test_first_row_enables_a_module_unless_it_is_rolled_back(node: RunningNode) -> None:
+    def store(tx: Transaction, roll_back: bool) -> bool:
+        tx.begin_savepoint()
+        tx.table(StandingOrderTable).save(StandingOrderRow(b"a", 0, None, 0, 0, b"{}"))
+        tx.end_savepoint(roll_back=roll_back)
+        return tx.modules.is_active(get_modules()["standing_orders"])
+
+    assert not await node.node.write(store, True)
+    assert await node.node.write(store, False)
+    assert await list_enabled(node) == ["standing_orders"]
+
+
+async def test_failing_panel_leaves_the_rest_of_the_page(
+    node: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(panels, "report_failure", report_failure)  # as outside tests
+    monkeypatch.setattr("coopnode.modules.feeds.panels.list_warnings", lambda _tx: 1 / 0)
+    await node.node.execute(EnableFeature("feeds"))
+    dashboard = (await member.get("/admin")).text
+    assert "Part of this page could not be shown." in dashboard
+    assert "Open orders" in dashboard
+    assert "panel of feeds failed" in caplog.text
