@@ -225,7 +225,9 @@ def mutate_arguments(arguments: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 def test_every_operation_is_covered() -> None:
     assert {
-        name for name, operation in OPERATIONS.items() if operation.handler.__module__.startswith(PACKAGES)
+        name
+        for name, operation in OPERATIONS.items()
+        if operation.handler and operation.handler.__module__.startswith(PACKAGES)
     } == VALID_ARGUMENTS.keys()
 
 
