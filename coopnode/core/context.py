@@ -45,6 +45,9 @@ from coopnode.protocol.crypto import identity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, invitation, statements
+from coopnode.protocol.governance.effect_types import (
+    get_parameter_name,
+)
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_DELTA_OPS
@@ -189,8 +192,10 @@ class NodeContext:
         if self.membership is None:
             return set()
         state = self.membership.roster
-        effects = [poll.effect for poll in state.polls.values() if poll.effect.get("name") == BRANDING_PARAMETER]
-        values = [state.policy.get(BRANDING_PARAMETER), *(effect.get("value") for effect in effects)]
+        effects = [
+            poll.effect for poll in state.polls.values() if get_parameter_name(poll.effect) == BRANDING_PARAMETER
+        ]
+        values = [state.policy.get(BRANDING_PARAMETER), *(effect["value"] for effect in effects if "value" in effect)]
         return {read_branding(value).logo for value in values} - {""}
 
     def require_membership(self) -> CoopMembership:

@@ -87,7 +87,7 @@ def summarize_block(
 def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
     for poll_id, poll in after.polls.items():
         if poll_id not in before.polls:
-            effect = poll.proposal.fields["effect"]
+            effect = poll.effect
             opened = make_phrase(
                 "Poll scheduled: {title}, proposed by {member}{effect}. {number:,} eligible to vote, from "
                 "{opens} to {closes}.",

@@ -19,6 +19,10 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import VotingRule, parse_rule
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+    get_parameter_name,
+)
 from coopnode.protocol.governance.parameters import (
     CATEGORY_PREFIX,
     CRITERION_PREFIX,
@@ -219,10 +223,13 @@ def _serialize_rule(rule: VotingRule, window: str, quorum: str, *, is_yes_no: bo
     )
 
 
-def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> ProposalEffectSchema:
+def serialize_effect(effect: Effect, get_name: NameResolver) -> ProposalEffectSchema:
     """Return the kind and description of a proposal's effect (what happens if it passes)."""
-    text = describe_effect(fields)(get_name).translate()
-    return ProposalEffectSchema(kind=fields["kind"], text=text, parameter=fields.get("name"), value=fields.get("value"))
+    text = describe_effect(effect)(get_name).translate()
+    value = effect["value"] if effect["kind"] == "set_parameter" else None
+    return ProposalEffectSchema(
+        kind=effect["kind"], text=text, parameter=get_parameter_name(effect) or None, value=value
+    )
 
 
 def _describe_category_change(category: Category) -> Phrase:
@@ -244,79 +251,82 @@ def _describe_payment(money: str, payee_id: bytes, purpose: str) -> Phrase:
     return build_message
 
 
-def describe_effect(fields: Mapping[str, Any]) -> Phrase:
+def describe_effect(effect: Effect) -> Phrase:
     """Return a translatable description of what a proposal does if it passes."""
-    kind, member = fields["kind"], fields.get("member", b"")
-    match kind:
+    match effect["kind"]:
         case "resolve":
             return make_phrase("adopts a resolution")
-        case "set_parameter" if str(fields["name"]).startswith(CRITERION_PREFIX):
-            criterion, question = fields["name"].removeprefix(CRITERION_PREFIX), fields["value"]
+        case "set_parameter" if str(effect["name"]).startswith(CRITERION_PREFIX):
+            criterion, question = effect["name"].removeprefix(CRITERION_PREFIX), effect["value"]
             if question:
                 return make_phrase(
                     "requires members to be '{criterion}': {question}", criterion=criterion, question=question
                 )
             return make_phrase("removes the seller criterion '{criterion}'", criterion=criterion)
-        case "set_parameter" if str(fields["name"]).startswith(CATEGORY_PREFIX):
-            return _describe_category_change(parse_parameter(fields["name"], str(fields["value"])))
+        case "set_parameter" if str(effect["name"]).startswith(CATEGORY_PREFIX):
+            return _describe_category_change(parse_parameter(effect["name"], str(effect["value"])))
         case "set_parameter":
-            name = fields["name"]
+            name = effect["name"]
             return make_phrase(
                 "sets {name} to {value}",
                 name=get_parameter_label(name),
-                value=format_policy_value(name, fields["value"]),
+                value=format_policy_value(name, effect["value"]),
             )
         case "set_by_median":
-            return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(fields["name"]))
+            return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(effect["name"]))
         case "set_rule":
-            text = serialize_rule(parse_rule(fields["rule"])).text
+            text = serialize_rule(parse_rule(effect["rule"])).text
             return make_phrase(
                 "changes the rule for '{decision}' decisions: {rule}",
-                decision=fields["decision"],
+                decision=effect["decision"],
                 rule=text,
             )
         case "elect":
-            candidates = join_members(fields["candidates"])
-            return make_phrase("elects: {office} (candidates: {members})", office=fields["office"], members=candidates)
+            candidates = join_members(effect["candidates"])
+            return make_phrase("elects: {office} (candidates: {members})", office=effect["office"], members=candidates)
         case "recall":
-            return make_phrase("removes {member} from office ({office})", member=member, office=fields["office"])
+            return make_phrase(
+                "removes {member} from office ({office})", member=effect["member"], office=effect["office"]
+            )
         case "spend":
-            money = format_minor(fields["amount_minor"], fields["currency"])
-            if "payee" in fields:
-                return _describe_payment(money, fields["payee"], fields["to"])
-            return make_phrase("spends {money} on {purpose}", money=money, purpose=fields["to"])
+            money = format_minor(effect["amount_minor"], effect["currency"])
+            if "payee" in effect:
+                return _describe_payment(money, effect["payee"], effect["to"])
+            return make_phrase("spends {money} on {purpose}", money=money, purpose=effect["to"])
         case "admit":
-            return make_phrase("admits {name}", name=get_applicant_name(fields["application"]))
+            return make_phrase("admits {name}", name=get_applicant_name(effect["application"]))
         case "suspend":
             return make_phrase(
-                "suspends {member} for {duration}", member=member, duration=format_duration(fields["for_ms"])
+                "suspends {member} for {duration}", member=effect["member"], duration=format_duration(effect["for_ms"])
             )
-        case "hold" if "sku" in fields:
+        case "hold" if "sku" in effect:
             return make_phrase(
                 "keeps the listing {sku} of {member} off every site for {duration}",
-                sku=quote_text(fields["sku"]),
-                member=member,
-                duration=format_duration(fields["for_ms"]),
+                sku=quote_text(effect["sku"]),
+                member=effect["member"],
+                duration=format_duration(effect["for_ms"]),
             )
         case "hold":
             return make_phrase(
                 "keeps all listings of {member} off every site for {duration}",
-                member=member,
-                duration=format_duration(fields["for_ms"]),
+                member=effect["member"],
+                duration=format_duration(effect["for_ms"]),
             )
         case "expel":
-            return make_phrase("expels {member}", member=member)
+            return make_phrase("expels {member}", member=effect["member"])
         case "reinstate":
-            return make_phrase("makes {member} a full member", member=member)
+            return make_phrase("makes {member} a full member", member=effect["member"])
         case "appeal":
             return make_phrase("overturns an expulsion")
         case "rekey":
-            fingerprint = format_key_fingerprint(fields["statement"])
+            fingerprint = format_key_fingerprint(effect["statement"])
             return make_phrase(
-                "gives {member} a new key with fingerprint {fingerprint}", member=member, fingerprint=fingerprint
+                "gives {member} a new key with fingerprint {fingerprint}",
+                member=effect["member"],
+                fingerprint=fingerprint,
             )
-        case _other:
-            return make_phrase("has an effect that this version does not support: {kind}", kind=kind)
+        case unknown:
+            return make_phrase("has an effect that this version does not support: {kind}", kind=unknown)  # type: ignore[unreachable]
 
 
 def format_key_fingerprint(statement: bytes) -> str:
@@ -335,15 +345,16 @@ def with_candidate_names(fields: Mapping[str, Any], get_name: NameResolver) -> M
 
     Otherwise the proposer could label an option with the name of someone other than the actual candidate.
     """
-    if fields["effect"]["kind"] != "elect":
+    effect: Effect = fields["effect"]
+    if effect["kind"] != "elect":
         return fields
-    return {**fields, "options": [get_name(member_id) for member_id in fields["effect"]["candidates"]]}
+    return {**fields, "options": [get_name(member_id) for member_id in effect["candidates"]]}
 
 
 def format_choice(choice: Any, proposal: Mapping[str, Any]) -> str:
     """Format a ballot for display."""
     if not isinstance(choice, list):
-        name = proposal["effect"].get("name", "")
+        name = get_parameter_name(proposal["effect"])
         return (
             format_policy_value(name, choice)
             if isinstance(choice, int)
@@ -371,7 +382,7 @@ def format_result(tally: PollTally, proposal: Mapping[str, Any]) -> str:
             parts.append(_("{yes} yes, {no} no", yes=i18n.format_integer(totals[0]), no=i18n.format_integer(totals[1])))
         elif kind == "median":
             below, same, above = totals
-            median = format_policy_value(proposal["effect"].get("name", ""), chosen[0])
+            median = format_policy_value(get_parameter_name(proposal["effect"]), chosen[0])
             text = ngettext(
                 "median {median}: {number} ballot below, {same} equal, {above} above",
                 "median {median}: {number} ballots below, {same} equal, {above} above",

@@ -18,7 +18,7 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
     """Return the terms of all current and past holders of an office, sorted by member ID."""
     terms_by_member: defaultdict[bytes, list[OfficeTerm]] = defaultdict(list)
     for proposal, outcome in list_passed_proposals(tx, membership):
-        effect = proposal.fields["effect"]
+        effect = proposal.effect
         if effect["kind"] == "elect" and effect["office"] == office:
             for index in outcome.chosen:
                 terms_by_member[effect["candidates"][index]].append(

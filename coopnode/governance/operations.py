@@ -48,6 +48,9 @@ from coopnode.governance.rpc_schemas import (
     VoteCalendar,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance.effect_types import (
+    get_parameter_name,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -92,7 +95,7 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> C
     if isinstance(choice, str) and poll.effect["kind"] == "elect":
         choice = parsing.parse_election_choice(choice, fields["method"], fields["options"])
     elif isinstance(choice, str):
-        choice = parsing.parse_choice(choice, fields["method"], fields["options"], fields["effect"].get("name", ""))
+        choice = parsing.parse_choice(choice, fields["method"], fields["options"], get_parameter_name(fields["effect"]))
     service.cast_ballot(tx, context, poll, choice, request.reason)
     proposal = serialize_proposal(tx, context, statement)
     return CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields))

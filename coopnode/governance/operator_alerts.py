@@ -121,12 +121,8 @@ def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sig
         statements.decode_statement(item.data) for item in items if b"rekey" in item.data
     )  # cheap prefilter: runs for every web page
     for proposal in (*pending, *(poll.proposal for poll in state.polls.values())):
-        effect = proposal.fields["effect"]
-        if (
-            effect["kind"] != "rekey"
-            or effect.get("member") != context.member_id
-            or effect.get("statement") in own_key_log
-        ):
+        effect = proposal.effect
+        if effect["kind"] != "rekey" or effect["member"] != context.member_id or effect["statement"] in own_key_log:
             continue
         try:
             effects.check_effect(proposal, state)

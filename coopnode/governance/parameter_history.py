@@ -29,7 +29,7 @@ def get_parameter_history(
     ]
     for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.time_ms)):
         for proposal in load_final_proposals(tx, outcome):
-            effect = proposal.fields["effect"]
+            effect = proposal.effect
             if effect["kind"] in ("set_parameter", "set_by_median") and effect["name"] == name:
                 value = effect["value"] if effect["kind"] == "set_parameter" else outcome.chosen[0]
                 history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))

@@ -6,6 +6,7 @@ candidates, and a numeric vote uses the median. Nothing is signed here.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -16,12 +17,17 @@ from coopnode.common.branding import BRANDING_PARAMETER, parse_branding
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.governance import parsing, proposal_checks
+from coopnode.governance import parsing, proposal_checks, rpc_schemas
 from coopnode.governance.procedure import schedule
-from coopnode.governance.rpc_schemas import CreateProposal, ElectEffect, MedianEffect, ProposalEffect
+from coopnode.governance.rpc_schemas import CreateProposal, ProposalEffect
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
 from coopnode.protocol.governance.charter import ELECTION, RULE_FIELDS
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+    OfficeElection,
+    Spending,
+)
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.secret_ballots import secrecy
 from coopnode.protocol.governance.statements import SignedStatement
@@ -76,17 +82,22 @@ def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
 
 def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalDraft:
     """Return the proposal to sign, deriving omitted fields from what it proposes. Raises NodeError."""
-    effect = _build_effect(tx, context, request.effect)
+    try:
+        effect = _build_effect(tx, context, request.effect)
+    except (ValueError, KeyError) as error:
+        raise InvalidInputError(
+            "Invalid proposal effect. See the API reference for the supported effects and their fields."
+        ) from error
     proposal_checks.check_effect(context.require_membership().roster, effect)
     method, options, seats = request.method, request.options, request.seats
-    if isinstance(request.effect, ElectEffect):
+    if effect["kind"] == "elect":
         if options:
             raise InvalidInputError("Options cannot be used in an election: the candidates are the options.")
         names = context.get_trading_names(tx)
         options = tuple(_truncate_option(names.get_name(candidate)) for candidate in effect["candidates"])
         method, seats = method or _default_election_method(context, request), seats or _default_seats(context, effect)
     if not method:
-        method = effects.MEDIAN if isinstance(request.effect, MedianEffect) else "approval" if options else "yes_no"
+        method = effects.MEDIAN if effect["kind"] == "set_by_median" else "approval" if options else "yes_no"
     if method not in (effects.MOTION, effects.MEDIAN):
         proposal_checks.check_options(method, request.options)
     elif seats > 1 and not options:
@@ -140,43 +151,54 @@ def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes 
     return next(iter(matches), None)
 
 
-def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> dict[str, Any]:
+def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> Effect:
     """Return what a proposal does if it passes, in protocol form (protocol/spec/voting.md)."""
-    effect: dict[str, Any] = msgspec.to_builtins(requested)
-    try:
-        if effect["kind"] == "rekey" and "member" not in effect:
-            effect["member"], effect["statement"] = _resolve_key_claim(context, effect["statement"])
-        elif "member" in effect:
-            effect["member"] = resolve_member(tx, context, effect["member"])
-        if "payee" in effect:
-            effect["payee"] = resolve_member(tx, context, effect["payee"])
-        elif effect["kind"] == "spend" and (payee_id := _find_payee(tx, context, effect["to"])):
-            effect["payee"] = payee_id
-        if "candidates" in effect:
-            effect["candidates"] = [resolve_candidate(tx, context, candidate) for candidate in effect["candidates"]]
-        if effect["kind"] == "admit":
-            effect["application"] = _resolve_application(tx, effect["application"])
-        if effect["kind"] == "appeal":
-            effect["poll"] = _find_own_expulsion(context) if "poll" not in effect else bytes.fromhex(effect["poll"])
-        if effect["kind"] in ("set_parameter", "set_by_median"):
-            effect["name"] = resolve_parameter_name(context, effect["name"])
-            proposal_checks.check_parameter_name(context.require_membership().roster, effect["name"])
-        if effect["kind"] == "set_parameter" and isinstance(effect["value"], str):
-            effect["value"] = parse_parameter_value(effect["name"], effect["value"])
-        if effect["kind"] == "recall" and "office" not in effect:
-            effect["office"] = _find_sole_office(context, effect["member"])
-        if effect["kind"] == "set_rule" and isinstance(effect["rule"], dict):
-            current_row = context.require_membership().roster.charter[effect["decision"]].to_row()
-            effect["rule"] = [  # unspecified fields keep their values
-                effect["rule"].get(name, value) for (name, _), value in zip(RULE_FIELDS, current_row, strict=True)
-            ]
-        if isinstance(effect.get("statement"), str):
-            effect["statement"] = bytes.fromhex(effect["statement"])
-    except (ValueError, KeyError) as error:
-        raise InvalidInputError(
-            "Invalid proposal effect. See the API reference for the supported effects and their fields."
-        ) from error
-    return effect
+    resolve, roster = partial(resolve_member, tx, context), context.require_membership().roster
+    match requested:
+        case rpc_schemas.ResolveEffect():
+            return {"kind": "resolve"}
+        case rpc_schemas.SetPolicyEffect(name, value):
+            name = _require_parameter(context, name)
+            value = parse_parameter_value(name, value) if isinstance(value, str) else value
+            return {"kind": "set_parameter", "name": name, "value": value}
+        case rpc_schemas.MedianEffect(name):
+            return {"kind": "set_by_median", "name": _require_parameter(context, name)}
+        case rpc_schemas.RuleEffect(decision, rule):
+            if not isinstance(rule, list):  # unspecified fields keep their values
+                changes, row = msgspec.to_builtins(rule), roster.charter[decision].to_row()
+                rule = [changes.get(name, value) for (name, _), value in zip(RULE_FIELDS, row, strict=True)]
+            return {"kind": "set_rule", "decision": decision, "rule": rule}
+        case rpc_schemas.ElectEffect(office, names, term_ms):
+            candidates = [resolve_candidate(tx, context, name) for name in names]
+            return {"kind": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
+        case rpc_schemas.RecallEffect(member):
+            office = _find_sole_office(context, resolve(member)) if requested.office is None else requested.office
+            return {"kind": "recall", "member": resolve(member), "office": office}
+        case rpc_schemas.SpendEffect(amount_minor, currency, to, payee):
+            spending = Spending(kind="spend", amount_minor=amount_minor, currency=currency, to=to)
+            payee_id = _find_payee(tx, context, to) if payee is None else resolve(payee)
+            return spending if payee_id is None else spending | {"payee": payee_id}
+        case rpc_schemas.AdmitEffect(applicant):
+            return {"kind": "admit", "application": _resolve_application(tx, applicant)}
+        case rpc_schemas.SuspendEffect(member, for_ms):
+            return {"kind": "suspend", "member": resolve(member), "for_ms": for_ms}
+        case rpc_schemas.ExpelEffect(member):
+            return {"kind": "expel", "member": resolve(member)}
+        case rpc_schemas.ReinstateEffect(member):
+            return {"kind": "reinstate", "member": resolve(member)}
+        case rpc_schemas.AppealEffect(poll):
+            return {"kind": "appeal", "poll": _find_own_expulsion(context) if poll is None else bytes.fromhex(poll)}
+        case rpc_schemas.RekeyEffect(text, owner):
+            member_id, statement = (
+                _resolve_key_claim(context, text) if owner is None else (resolve(owner), bytes.fromhex(text))
+            )
+            return {"kind": "rekey", "member": member_id, "statement": statement}
+
+
+def _require_parameter(context: NodeContext, text: str) -> str:
+    name = resolve_parameter_name(context, text)
+    proposal_checks.check_parameter_name(context.require_membership().roster, name)
+    return name
 
 
 def _default_election_method(context: NodeContext, request: CreateProposal) -> str:
@@ -188,7 +210,7 @@ def _default_election_method(context: NodeContext, request: CreateProposal) -> s
     )
 
 
-def _default_seats(context: NodeContext, fields: dict[str, Any]) -> int:
+def _default_seats(context: NodeContext, fields: OfficeElection) -> int:
     if fields["office"] != effects.TELLERS_OFFICE:
         return 1
     return min(

@@ -7,7 +7,7 @@ InvalidInputError.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from difflib import get_close_matches
 from typing import Any
 
@@ -19,7 +19,10 @@ from coopnode.governance.procedure.schedule import format_moment
 from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.durations import SECOND_MS
 from coopnode.protocol.governance import effects, holds, member_effects, parameters
-from coopnode.protocol.governance.charter import RULE_BOUNDS
+from coopnode.protocol.governance.charter import RULE_BOUNDS, RuleRow
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+)
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, PolicyValue
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import TELLER_SEATS, CoopState
@@ -50,22 +53,28 @@ def check_parameter_name(state: CoopState, name: str) -> None:
     )
 
 
-def check_effect(state: CoopState, effect: Mapping[str, Any]) -> None:
+def check_effect(state: CoopState, effect: Effect) -> None:
     """Check the values of an effect in protocol form. Its shape is left to the protocol."""
-    match effect:
-        case {"kind": "set_parameter", "name": name, "value": value}:
-            _check_parameter_value(state, name, value)
-        case {"kind": "set_rule", "rule": [int(notice_ms), int(window_ms), _, _, int(timelock_ms)]}:
+    match effect["kind"]:
+        case "set_parameter":
+            _check_parameter_value(state, effect["name"], effect["value"])
+        case "set_rule":
+            _check_rule(effect["rule"])
+        case "elect":
+            _check_office(state, effect["office"])
+            _check_duration(Message("Term"), effect["term_ms"], SECOND_MS, effects.MAX_TERM_MS)
+        case "suspend":
+            _check_duration(Message("Duration"), effect["for_ms"], SECOND_MS, member_effects.MAX_SUSPENSION_MS)
+        case "hold":
+            _check_duration(Message("Duration"), effect["for_ms"], SECOND_MS, holds.MAX_HOLD_MS)
+
+
+def _check_rule(rule: RuleRow) -> None:
+    match rule:
+        case [int(notice_ms), int(window_ms), _, _, int(timelock_ms)]:
             _check_duration(Message("Discussion period"), notice_ms, *RULE_BOUNDS["notice_ms"])
             _check_duration(Message("Voting period"), window_ms, *RULE_BOUNDS["window_ms"])
             _check_duration(Message("Delay before taking effect"), timelock_ms, *RULE_BOUNDS["timelock_ms"])
-        case {"kind": "elect", "office": office, "term_ms": term_ms}:
-            _check_office(state, office)
-            _check_duration(Message("Term"), term_ms, SECOND_MS, effects.MAX_TERM_MS)
-        case {"kind": "suspend", "for_ms": duration_ms}:
-            _check_duration(Message("Duration"), duration_ms, SECOND_MS, member_effects.MAX_SUSPENSION_MS)
-        case {"kind": "hold", "for_ms": duration_ms}:
-            _check_duration(Message("Duration"), duration_ms, SECOND_MS, holds.MAX_HOLD_MS)
 
 
 def check_options(method: str, options: Sequence[str]) -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from typing import Any
 
 from coopnode.common.i18n import _
 from coopnode.core.trading_names import TradingNames
@@ -17,6 +16,10 @@ from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import VotingRuleSchema
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+    get_parameter_name,
+)
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -29,32 +32,32 @@ def iter_warnings(
     get_name: labels.NameResolver,
 ) -> Iterator[str]:
     """Yield translated reasons why a proposal may not do what it says. `rule` holds its actual voting period."""
-    effect, requested_ms = proposal.fields["effect"], proposal.fields["window_ms"]
+    effect, requested_ms = proposal.effect, proposal.fields["window_ms"]
     if rule is not None and requested_ms not in (0, rule.window_ms):
         yield _(
             "The charter does not allow the requested voting period ({requested}). The voting period is {actual}.",
             requested=labels.format_duration(requested_ms),
             actual=labels.format_duration(rule.window_ms),
         )
-    name = effect.get("name")
-    if name is not None and name not in PARAMETERS and not name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)):
+    name = get_parameter_name(effect)
+    if name and name not in PARAMETERS and not name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)):
         yield _("'{name}' is not a built-in parameter. Its value is recorded but has no automatic effect.", name=name)
     if (subject := _get_subject(effect)) is None:
         return
     for other in unfinished:
-        if other.statement_id != proposal.statement_id and _get_subject(other.fields["effect"]) == subject:
+        if other.statement_id != proposal.statement_id and _get_subject(other.effect) == subject:
             yield _(
                 "This conflicts with the proposal '{title}' ({id}), which {effect}. If both pass, one can override "
                 "the other.",
                 title=other.fields["title"],
                 id=other.statement_id.hex()[:8],
-                effect=labels.serialize_effect(other.fields["effect"], get_name).text,
+                effect=labels.serialize_effect(other.effect, get_name).text,
             )
 
 
 def iter_name_warnings(proposal: SignedStatement, names: TradingNames) -> Iterator[str]:
     """Yield a warning for each member whose name resembles that of the applicant whom a proposal would admit."""
-    effect = proposal.fields["effect"]
+    effect = proposal.effect
     if effect["kind"] != "admit":
         return
     try:
@@ -77,20 +80,24 @@ def iter_poll_warnings(poll: PollState, member_names: Mapping[bytes, str]) -> It
             opens=opens,
             closes=closes,
         )
+    if effect["kind"] != "spend":
+        return
     for member_id, name in member_names.items():
         if member_id != effect.get("payee") and re.search(rf"(?<!\w){re.escape(name)}(?!\w)", effect["to"], re.I):
             yield _("The recipient mentions {name}, who is not named as the payee and is not recused.", name=name)
 
 
-def _get_subject(effect: Mapping[str, Any]) -> Hashable:
+def _get_subject(effect: Effect) -> Hashable:
     """Return a key for the part of the co-op state that an effect changes, or None if it changes nothing."""
     match effect["kind"]:
         case "set_parameter" | "set_by_median":
             return "parameter", effect["name"]
         case "set_rule":
             return "rule", effect["decision"]
-        case "elect" | "recall":
-            return "office", effect["office"], effect.get("member")
+        case "elect":
+            return "office", effect["office"]
+        case "recall":
+            return "office", effect["office"], effect["member"]
         case "suspend" | "expel" | "reinstate" | "rekey":
             return "member", effect["member"]
         case "admit":

@@ -15,6 +15,9 @@ from coopnode.protocol.crypto.belenios import archive, tally
 from coopnode.protocol.crypto.belenios.key_generation import KeyCeremony, KeyTranscript
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance.actions import poll_lifecycle
+from coopnode.protocol.governance.effect_types import (
+    get_parameter_name,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections, secrecy
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, TRUSTEE_STEPS, SecretStep
@@ -63,7 +66,9 @@ def serialize_secrecy(
         trustees=_sort_names(secret.trustees, get_name),
         threshold=secret.threshold if secret.trustees else None,
         values=secret.values,
-        value_texts=tuple(labels.format_policy_value(poll.effect["name"], value) for value in secret.values),
+        value_texts=tuple(
+            labels.format_policy_value(get_parameter_name(poll.effect), value) for value in secret.values
+        ),
         waiting_for=waiting_for,
         waiting_text=waiting_text,
     )

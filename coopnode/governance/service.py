@@ -18,6 +18,11 @@ from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+    Resolution,
+    get_parameter_name,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER
@@ -31,7 +36,7 @@ class ProposalDraft:
 
     title: str
     text: str = ""
-    effect: dict[str, Any] = field(default_factory=lambda: {"kind": "resolve"})
+    effect: Effect = field(default_factory=lambda: Resolution(kind="resolve"))
     method: str = "yes_no"
     options: tuple[str, ...] = ()
     seats: int = 1
@@ -123,7 +128,7 @@ def cast_ballot(
         require_voting_rights(context)
         raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")
     if isinstance(choice, int) and not poll.low <= choice <= poll.high:
-        name = poll.effect.get("name", "")
+        name = get_parameter_name(poll.effect)
         low, high = labels.format_policy_value(name, poll.low), labels.format_policy_value(name, poll.high)
         requested = labels.format_policy_value(name, choice)
         raise InvalidInputError(
@@ -156,8 +161,8 @@ def _encrypt_ballot(
     if values and isinstance(choice, int) and choice not in values:
         raise InvalidInputError(
             "{value} is not on this secret ballot. Choose one of: {values}.",
-            value=labels.format_policy_value(poll.effect["name"], choice),
-            values="; ".join(labels.format_policy_value(poll.effect["name"], value) for value in values),
+            value=labels.format_policy_value(get_parameter_name(poll.effect), choice),
+            values="; ".join(labels.format_policy_value(get_parameter_name(poll.effect), value) for value in values),
         )
     coop_id, seed = context.require_membership().coop_id, context.env.random_bytes(SEED_BYTES)
     try:

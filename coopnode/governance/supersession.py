@@ -97,7 +97,7 @@ class DecisionLog:
 
 def _list_claims(poll: PollState, before: CoopState, after: CoopState) -> list[DecisionClaim]:
     """Return the claims of a decision that has just taken effect."""
-    effect, member_id = poll.effect, poll.effect.get("member", b"")
+    effect = poll.effect
     match effect["kind"]:
         case "set_parameter" | "set_by_median":
             subjects, can_expire = [DecisionSubject("policy", effect["name"])], False
@@ -107,22 +107,25 @@ def _list_claims(poll: PollState, before: CoopState, after: CoopState) -> list[D
             winners = [effect["candidates"][option] for option in after.outcomes[poll.poll_id].chosen]
             subjects, can_expire = [DecisionSubject("seat", effect["office"], winner) for winner in winners], True
         case "recall":
-            subjects, can_expire = [DecisionSubject("seat", effect["office"], member_id)], False
+            subjects, can_expire = [DecisionSubject("seat", effect["office"], effect["member"])], False
         case "admit":
             applicant_id = statements.decode_statement(effect["application"]).member_id
             subjects, can_expire = [DecisionSubject("membership", member_id=applicant_id)], True
-        case "reinstate" if before.members[member_id].suspended_until_ms:
-            subjects, can_expire = [DecisionSubject("suspension", member_id=member_id)], False
-        case "reinstate" if holds.list_member_holds(replace(before, time_ms=after.time_ms), member_id):
+        case "reinstate" if before.members[effect["member"]].suspended_until_ms:
+            subjects, can_expire = [DecisionSubject("suspension", member_id=effect["member"])], False
+        case "reinstate" if holds.list_member_holds(replace(before, time_ms=after.time_ms), effect["member"]):
             return []
         case "hold":
-            subjects, can_expire = [DecisionSubject("hold", poll.poll_id.hex(), member_id)], True
+            subjects, can_expire = [DecisionSubject("hold", poll.poll_id.hex(), effect["member"])], True
         case "reinstate" | "expel":
-            subjects, can_expire = [DecisionSubject("membership", member_id=member_id)], effect["kind"] == "reinstate"
+            subjects, can_expire = (
+                [DecisionSubject("membership", member_id=effect["member"])],
+                effect["kind"] == "reinstate",
+            )
         case "suspend":
-            subjects, can_expire = [DecisionSubject("suspension", member_id=member_id)], True
+            subjects, can_expire = [DecisionSubject("suspension", member_id=effect["member"])], True
         case "rekey":
-            subjects, can_expire = [DecisionSubject("key", member_id=member_id)], False
+            subjects, can_expire = [DecisionSubject("key", member_id=effect["member"])], False
         case _:
             return []
     return [DecisionClaim(poll.poll_id, subject, can_expire) for subject in subjects]

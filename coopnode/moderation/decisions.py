@@ -38,6 +38,9 @@ from coopnode.protocol.catalog.records import HIDDEN, LISTING
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import holds
+from coopnode.protocol.governance.effect_types import (
+    ListingHold,
+)
 from coopnode.protocol.governance.revisions import MAX_HOLD_WINDOW_MS
 from coopnode.protocol.governance.state import HoldEntry
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
@@ -93,8 +96,11 @@ def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) ->
     target = _resolve_target(tx, context, request.member, request.sku)
     if request.is_interim and not holds.is_steward(roster, context.member_id):
         raise NodeError("Only an elected steward can place a hold before the vote. You can propose one instead.")
-    effect = {"kind": "hold", "member": target.member_id, "for_ms": request.for_ms, "interim": request.is_interim}
-    effect |= own_records.omit_empty({"sku": target.sku, "fingerprints": target.fingerprints})
+    effect = ListingHold(kind="hold", member=target.member_id, for_ms=request.for_ms, interim=request.is_interim)
+    if target.sku:
+        effect["sku"] = target.sku
+    if target.fingerprints:
+        effect["fingerprints"] = list(target.fingerprints)
     proposal_checks.check_effect(roster, effect)
     if (request.window_ms or 0) > MAX_HOLD_WINDOW_MS:
         raise InvalidInputError("The vote on a hold cannot be made longer than one day. Leave out the voting period.")

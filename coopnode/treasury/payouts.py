@@ -88,7 +88,7 @@ def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedSt
 
     Money that is owed to members, or that other votes have approved and is not yet spent, is not available.
     """
-    membership, effect = context.require_membership(), proposal.fields["effect"]
+    membership, effect = context.require_membership(), proposal.effect
     if effect["kind"] != "spend" or proposal.statement_id in membership.roster.outcomes:
         return SpendingCover()
     currency = effect["currency"]

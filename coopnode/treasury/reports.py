@@ -158,13 +158,9 @@ def iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tup
 
 def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple[ApprovedSpending, ...]:
     """Return all spending that the members have approved by vote."""
-    proposals = [
-        proposal
-        for proposal, _ in offices.list_passed_proposals(tx, membership)
-        if proposal.fields["effect"]["kind"] == "spend"
-    ]
     return tuple(
         ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])
-        for proposal in proposals
-        for effect in (proposal.fields["effect"],)
+        for proposal, _ in offices.list_passed_proposals(tx, membership)
+        for effect in (proposal.effect,)
+        if effect["kind"] == "spend"
     )

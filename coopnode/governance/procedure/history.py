@@ -11,6 +11,9 @@ from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.governance.procedure import schedule
 from coopnode.governance.schemas import WordingChangeSchema
 from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.revisions import revise_proposal
 from coopnode.protocol.governance.state import PollOutcome
@@ -27,7 +30,7 @@ def load_final_proposals(tx: Transaction, outcome: PollOutcome) -> Iterator[Sign
     for proposal in load(statements.PROPOSAL):
         amendments = load(statements.AMENDMENT) if outcome.amendment_id else ()
         amendment = next((item for item in amendments if item.statement_id == outcome.amendment_id), None)
-        nominations = load(statements.NOMINATION) if proposal.fields["effect"]["kind"] == "elect" else ()
+        nominations = load(statements.NOMINATION) if proposal.effect["kind"] == "elect" else ()
         nominees = [nomination.fields["candidate"] for nomination in nominations]
         yield revise_proposal(proposal, amendment, nominees) if amendment or nominees else proposal
 
@@ -38,14 +41,14 @@ def compare_wording(
     """Return the parts in which two versions of a proposal's fields differ."""
 
     def describe(fields: Mapping[str, Any]) -> dict[str, str]:
-        effect = fields["effect"]
+        effect: Effect = fields["effect"]
         return {
             _("Title"): fields["title"],
             _("Text"): fields["text"],
             _("Options"): ", ".join(labels.with_candidate_names(fields, get_name)["options"]),
             _("Number of winners"): str(fields["seats"]),
             _("Effect"): labels.serialize_effect(effect, get_name).text,
-            _("Term"): labels.format_duration(effect.get("term_ms", 0)),
+            _("Term"): labels.format_duration(effect["term_ms"] if effect["kind"] == "elect" else 0),
         }
 
     old, new = describe(before), describe(after)

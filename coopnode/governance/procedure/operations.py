@@ -35,6 +35,10 @@ from coopnode.governance.views import GovernanceView
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import effects, parameters, proxies, revisions, statements
 from coopnode.protocol.governance.charter import RULE_FIELDS
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+    list_candidates,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.storage import Transaction
 
@@ -104,23 +108,25 @@ def amend_proposal(tx: Transaction, context: NodeContext, request: AmendProposal
     return _publish_about(tx, context, statements.AMENDMENT, poll.poll_id, base=poll.base_id, **wording)
 
 
-def _amend_effect(effect: Mapping[str, Any], values: Mapping[str, str]) -> dict[str, Any]:
-    amended = dict(effect)
+def _amend_effect(effect: Effect, values: Mapping[str, str]) -> Effect:
+    amended = effect.copy()
     for name, text in values.items():
         if name not in AMENDABLE_VALUES.get(effect["kind"], ()):
             raise InvalidInputError("This proposal has no '{name}' to amend.", name=name)
-        if name == "value":
-            amended["value"] = proposal_builder.parse_parameter_value(effect["name"], text)
-        elif name == "amount":
+        if amended["kind"] == "set_parameter":
+            amended["value"] = proposal_builder.parse_parameter_value(amended["name"], text)
+        elif amended["kind"] == "spend":
             try:
-                amended["amount_minor"] = parse_price(text, effect["currency"])
+                amended["amount_minor"] = parse_price(text, amended["currency"])
             except ParseError as error:
                 raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
-        elif name in ("term", "duration"):
-            amended["term_ms" if name == "term" else "for_ms"] = parsing.parse_duration(text)
-    if changes := parsing.parse_rule_changes(values):
+        elif amended["kind"] == "elect":
+            amended["term_ms"] = parsing.parse_duration(text)
+        elif amended["kind"] == "suspend":
+            amended["for_ms"] = parsing.parse_duration(text)
+    if amended["kind"] == "set_rule" and (changes := parsing.parse_rule_changes(values)):
         amended["rule"] = [
-            changes.get(name, old) for (name, _check), old in zip(RULE_FIELDS, effect["rule"], strict=True)
+            changes.get(name, old) for (name, _check), old in zip(RULE_FIELDS, amended["rule"], strict=True)
         ]
     return amended
 
@@ -155,7 +161,7 @@ def nominate_candidate(tx: Transaction, context: NodeContext, request: NominateC
 def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomination) -> ProposalView:
     """Accept or decline this member's nomination. This is possible even before the proposal is recorded."""
     proposal = find_proposal(tx, context, request.proposal)
-    if context.member_id not in proposal.fields["effect"].get("candidates", ()):
+    if context.member_id not in list_candidates(proposal.effect):
         raise NodeError("You are not a candidate in this vote.")
     if GovernanceView(tx, context).get_state(proposal.statement_id) not in ("proposed", "notice", "open"):
         raise NodeError("Voting has ended. If you were elected, you can resign.")

@@ -20,6 +20,9 @@ from coopnode.governance.procedure.schemas import (
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import parameters, proxies, revisions, statements
 from coopnode.protocol.governance.actions import procedure
+from coopnode.protocol.governance.effect_types import (
+    list_candidates,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -42,7 +45,7 @@ def serialize_procedure(
     in_notice = poll if stage == "notice" and poll and context.env.now_ms() < poll.opens_at_ms else None
     is_controller = in_notice is not None and in_notice.is_controlled_by(member_id)
     is_voter = in_notice is not None and member_id in in_notice.electorate
-    kind, candidates = proposal.fields["effect"]["kind"], tuple(_iter_candidates(governance, poll))
+    kind, candidates = proposal.effect["kind"], tuple(_iter_candidates(governance, poll))
     own_status = next((entry.status for entry in candidates if entry.member == member_id.hex()), None)
     notes = [] if poll is None else list(_iter_notes(governance, poll, member_id, stage in ("notice", "open")))
     if hold := get_holds_in_force(context).get(poll_id):
@@ -81,7 +84,7 @@ def _iter_candidates(governance: GovernanceView, poll: PollState | None) -> Iter
         revisions.DECLINED: _("has declined, and cannot be elected"),
     }
     if poll is not None:
-        for member_id in poll.effect.get("candidates", ()):
+        for member_id in list_candidates(poll.effect):
             status = cast(CandidateStatus, poll.revisions.get_status(member_id))
             yield ElectionCandidate(member_id.hex(), governance.get_member_name(member_id), status, texts[status])
 

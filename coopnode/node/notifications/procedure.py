@@ -10,6 +10,9 @@ from coopnode.governance.ballot_status import get_ballot_status
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.governance.effect_types import (
+    list_candidates,
+)
 from coopnode.protocol.governance.revisions import NOMINATED
 from coopnode.protocol.governance.state import CoopState
 from coopnode.storage import Transaction
@@ -33,7 +36,7 @@ def iter_poll_notices(context: NodeContext, poll_id: bytes) -> Iterator[tuple[by
         opens = format_moment(poll.opens_at_ms, poll.proposal.fields.get("time_zone"))
         text = _("“{title}” has been amended. Voting on the new wording opens on {time}.", title=title, time=opens)
         yield poll.poll_id, "proposal_amended", amendment.statement_id.hex(), text
-    if member_id in poll.effect.get("candidates", ()) and poll.revisions.get_status(member_id) == NOMINATED:
+    if member_id in list_candidates(poll.effect) and poll.revisions.get_status(member_id) == NOMINATED:
         text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
         yield poll.poll_id, "nominated", "nominated", text
 

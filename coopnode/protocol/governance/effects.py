@@ -7,9 +7,9 @@ effect from the same blocks. See protocol/spec/voting.md.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -17,6 +17,23 @@ from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import charter, holds, member_effects, parameters
 from coopnode.protocol.governance.blocks import validate_policy_value
+from coopnode.protocol.governance.effect_types import (
+    Admission,
+    Appeal,
+    Effect,
+    Expulsion,
+    KeyReplacement,
+    ListingHold,
+    MedianChange,
+    OfficeElection,
+    OfficeRecall,
+    ParameterChange,
+    Reinstatement,
+    Resolution,
+    RuleChange,
+    Spending,
+    Suspension,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
 from coopnode.protocol.governance.statements import SignedStatement
@@ -26,28 +43,28 @@ TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
 MAX_TERM_MS = 10 * 366 * DAY_MS
 MOTION, MEDIAN = "yes_no", "number"
-EffectFields = Mapping[str, Any]
+EffectT = TypeVar("EffectT", bound=Effect)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 
 
 @dataclass(frozen=True, slots=True)
-class EffectDefinition:
+class EffectDefinition(Generic[EffectT]):
     """Definition of one type of proposal effect."""
 
     fields: dict[str, validation.FieldValidator]
-    decision: str | Callable[[EffectFields], str]
+    decision: str | Callable[[EffectT], str]
     """The class of decision, which selects the voting rule, or a function that derives it from the effect's fields."""
-    enact: Callable[[EffectFields, PollState, CoopState], CoopState]
-    check: Callable[[EffectFields, SignedStatement, CoopState], None] | None = None
+    enact: Callable[[EffectT, PollState, CoopState], CoopState]
+    check: Callable[[EffectT, SignedStatement, CoopState], None] | None = None
     """Validates the effect against the state, both before the poll opens and before it is enacted."""
     methods: tuple[str, ...] = (MOTION,)
     """Allowed voting methods; empty allows any."""
     optional_fields: dict[str, validation.FieldValidator] | None = None
 
 
-def get_effect_definition(proposal: SignedStatement) -> EffectDefinition:
+def get_effect_definition(proposal: SignedStatement) -> EffectDefinition[Any]:
     """Return the proposal's effect definition. Raises ProtocolError (unknown_effect, wrong_shape, out_of_range)."""
-    fields = proposal.fields["effect"]
+    fields = proposal.effect
     definition = EFFECTS.get(fields["kind"])
     if definition is None:
         raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"unknown effect {fields['kind']!a}")
@@ -62,7 +79,7 @@ def check_effect(proposal: SignedStatement, state: CoopState) -> str:
 
     Raises ProtocolError (unknown_effect, wrong_method, out_of_range, not_member, not_entitled, bad_action).
     """
-    definition, fields = get_effect_definition(proposal), proposal.fields["effect"]
+    definition, fields = get_effect_definition(proposal), proposal.effect
     if definition.methods and proposal.fields["method"] not in definition.methods:
         raise ProtocolError(
             RejectionReason.WRONG_METHOD, f"the voting method must be one of: {', '.join(definition.methods)}"
@@ -76,8 +93,8 @@ def get_ballot_range(proposal: SignedStatement, state: CoopState) -> tuple[int, 
     """Return the lowest and highest number allowed on a ballot, or (0, 0) for non-numeric polls."""
     if proposal.fields["method"] != MEDIAN:
         return 0, 0
-    if proposal.fields["effect"]["kind"] == "set_by_median":
-        return parameters.get_allowed_range(state.policy, proposal.fields["effect"]["name"])
+    if proposal.effect["kind"] == "set_by_median":
+        return parameters.get_allowed_range(state.policy, proposal.effect["name"])
     return -(2**53), 2**53
 
 
@@ -90,12 +107,12 @@ def enact_poll(poll: PollState, state: CoopState) -> CoopState:
 # Policy and charter
 
 
-def _check_set(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def _check_set(effect: ParameterChange, proposal: SignedStatement, state: CoopState) -> None:
     parameters.check_parameter_value(state.policy, effect["name"], effect["value"])
     _check_policy_capacity(effect["name"], state)
 
 
-def _check_number(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def _check_number(effect: MedianChange, proposal: SignedStatement, state: CoopState) -> None:
     parameters.get_allowed_range(state.policy, effect["name"])
     _check_policy_capacity(effect["name"], state)
 
@@ -107,7 +124,7 @@ def _check_policy_capacity(name: str, state: CoopState) -> None:
         )
 
 
-def _check_rule(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def _check_rule(effect: RuleChange, proposal: SignedStatement, state: CoopState) -> None:
     charter.validate_charter({effect["decision"]: effect["rule"]}, "rule")
 
 
@@ -115,11 +132,11 @@ def _set_policy_value(state: CoopState, name: str, value: parameters.PolicyValue
     return replace(state, policy_entries={**state.policy_entries, name: PolicyEntry(value, state.slot, state.time_ms)})
 
 
-def _enact_set(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def _enact_set(effect: ParameterChange, poll: PollState, state: CoopState) -> CoopState:
     return _set_policy_value(state, effect["name"], effect["value"])
 
 
-def _enact_number(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def _enact_number(effect: MedianChange, poll: PollState, state: CoopState) -> CoopState:
     """Set a policy parameter to the voted number, limited to its maximum change per vote.
 
     The limit applies to the current value, which other polls may have changed since this one opened.
@@ -128,14 +145,14 @@ def _enact_number(effect: EffectFields, poll: PollState, state: CoopState) -> Co
     return _set_policy_value(state, effect["name"], min(max(poll.chosen[0], low), high))
 
 
-def _enact_rule(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def _enact_rule(effect: RuleChange, poll: PollState, state: CoopState) -> CoopState:
     return replace(state, charter={**state.charter, effect["decision"]: charter.parse_rule(effect["rule"])})
 
 
 # Offices
 
 
-def _check_elect(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def _check_elect(effect: OfficeElection, proposal: SignedStatement, state: CoopState) -> None:
     candidates = effect["candidates"]
     if len(candidates) != len(proposal.fields["options"]) or len(set(candidates)) != len(candidates):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "an election needs exactly one distinct candidate per option")
@@ -143,7 +160,7 @@ def _check_elect(effect: EffectFields, proposal: SignedStatement, state: CoopSta
         raise ProtocolError(RejectionReason.NOT_MEMBER, "none of the candidates is an active member")
 
 
-def _enact_elect(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def _enact_elect(effect: OfficeElection, poll: PollState, state: CoopState) -> CoopState:
     chosen = [effect["candidates"][option] for option in poll.chosen]
     until_ms = state.time_ms + effect["term_ms"]
     if effect["office"] == TELLERS_OFFICE:
@@ -153,12 +170,12 @@ def _enact_elect(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
     return _set_office_holders(state, effect["office"], holders)
 
 
-def _check_recall(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def _check_recall(effect: OfficeRecall, proposal: SignedStatement, state: CoopState) -> None:
     if effect["member"] not in get_office_holders(state, effect["office"]):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not hold this office")
 
 
-def _enact_recall(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def _enact_recall(effect: OfficeRecall, poll: PollState, state: CoopState) -> CoopState:
     return vacate_seat(state, effect["office"], effect["member"])
 
 
@@ -185,34 +202,34 @@ def _set_office_holders(state: CoopState, office: str, holders: dict[bytes, int]
     return replace(state, offices=offices)
 
 
-def _enact_resolution(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def _enact_resolution(effect: Resolution | Spending, poll: PollState, state: CoopState) -> CoopState:
     """Leave the co-op state unchanged: a resolution only records the members' decision."""
     return state
 
 
 _OFFICE = validation.text(1, MAX_NAME_BYTES)
-EFFECTS: dict[str, EffectDefinition] = {
-    "resolve": EffectDefinition({}, charter.ORDINARY, _enact_resolution, methods=()),
-    "set_parameter": EffectDefinition(
+EFFECTS: dict[str, EffectDefinition[Any]] = {
+    "resolve": EffectDefinition[Resolution]({}, charter.ORDINARY, _enact_resolution, methods=()),
+    "set_parameter": EffectDefinition[ParameterChange](
         {"name": validation.text(1, 64), "value": validate_policy_value},
         lambda effect: parameters.get_decision_class(effect["name"]),
         _enact_set,
         _check_set,
     ),
-    "set_by_median": EffectDefinition(
+    "set_by_median": EffectDefinition[MedianChange](
         {"name": validation.text(1, 64)},
         lambda effect: parameters.get_decision_class(effect["name"]),
         _enact_number,
         _check_number,
         (MEDIAN,),
     ),
-    "set_rule": EffectDefinition(
+    "set_rule": EffectDefinition[RuleChange](
         {"decision": validation.one_of(*charter.DEFAULT_RULES), "rule": validation.tuple_of(*charter.RULE_FIELDS)},
         charter.CHARTER,
         _enact_rule,
         _check_rule,
     ),
-    "elect": EffectDefinition(
+    "elect": EffectDefinition[OfficeElection](
         {
             "office": _OFFICE,
             "candidates": validation.array(_MEMBER, 1, MAX_OPTIONS),
@@ -223,8 +240,10 @@ EFFECTS: dict[str, EffectDefinition] = {
         _check_elect,
         ("ranked", "approval", "score", "star"),
     ),
-    "recall": EffectDefinition({"office": _OFFICE, "member": _MEMBER}, charter.RECALL, _enact_recall, _check_recall),
-    "spend": EffectDefinition(
+    "recall": EffectDefinition[OfficeRecall](
+        {"office": _OFFICE, "member": _MEMBER}, charter.RECALL, _enact_recall, _check_recall
+    ),
+    "spend": EffectDefinition[Spending](
         {
             "amount_minor": validation.integer(1, MAX_PRICE_MINOR),
             "currency": validation.text(3, 3),
@@ -234,29 +253,29 @@ EFFECTS: dict[str, EffectDefinition] = {
         _enact_resolution,
         optional_fields={"payee": _MEMBER},
     ),
-    "admit": EffectDefinition(
+    "admit": EffectDefinition[Admission](
         member_effects.ADMIT_FIELDS, charter.ADMISSION, member_effects.enact_admit, member_effects.check_admit
     ),
-    "suspend": EffectDefinition(
+    "suspend": EffectDefinition[Suspension](
         member_effects.SUSPEND_FIELDS, charter.SUSPENSION, member_effects.enact_suspend, member_effects.check_suspend
     ),
-    "hold": EffectDefinition(
+    "hold": EffectDefinition[ListingHold](
         holds.HOLD_FIELDS,
         charter.SUSPENSION,
         holds.enact_hold,
         holds.check_hold,
         optional_fields=holds.OPTIONAL_HOLD_FIELDS,
     ),
-    "expel": EffectDefinition(
+    "expel": EffectDefinition[Expulsion](
         {"member": _MEMBER}, charter.EXPULSION, member_effects.enact_expel, member_effects.check_expel
     ),
-    "appeal": EffectDefinition(
+    "appeal": EffectDefinition[Appeal](
         {"poll": validation.binary(32)}, charter.APPEAL, member_effects.enact_appeal, member_effects.check_appeal
     ),
-    "reinstate": EffectDefinition(
+    "reinstate": EffectDefinition[Reinstatement](
         {"member": _MEMBER}, charter.ADMISSION, member_effects.enact_reinstate, member_effects.check_reinstate
     ),
-    "rekey": EffectDefinition(
+    "rekey": EffectDefinition[KeyReplacement](
         member_effects.REKEY_FIELDS, charter.ADMISSION, member_effects.enact_rekey, member_effects.check_rekey
     ),
 }

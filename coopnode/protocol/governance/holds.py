@@ -7,9 +7,8 @@ protocol/spec/voting.md, section 13.3.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
+from typing import TypeGuard
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import FINGERPRINTS, ModerationTarget
@@ -18,6 +17,10 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+    ListingHold,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, HoldEntry
 from coopnode.protocol.governance.statements import SignedStatement
@@ -34,7 +37,7 @@ HOLD_FIELDS: dict[str, validation.FieldValidator] = {
 OPTIONAL_HOLD_FIELDS = {"sku": validation.text(1, MAX_SKU_BYTES), "fingerprints": FINGERPRINTS}
 
 
-def is_interim(effect: Mapping[str, Any]) -> bool:
+def is_interim(effect: Effect) -> TypeGuard[ListingHold]:
     """Return whether an effect is a hold that applies before the vote."""
     return effect["kind"] == "hold" and effect.get("interim") is True
 
@@ -44,7 +47,7 @@ def is_steward(state: CoopState, member_id: bytes) -> bool:
     return member_id in dict(state.offices.get(STEWARD, ()))
 
 
-def check_hold(effect: Mapping[str, Any], proposal: SignedStatement, state: CoopState) -> None:
+def check_hold(effect: ListingHold, proposal: SignedStatement, state: CoopState) -> None:
     """Require that a hold is about a current member. Raises ProtocolError (not_member)."""
     state.require_member(effect["member"])
 
@@ -55,7 +58,8 @@ def get_interim_end_ms(proposal: SignedStatement, state: CoopState) -> int:
     The unconfirmed holds on one member end together and are followed by a cooldown, so stewards cannot chain them by
     taking turns or by naming one listing after another.
     """
-    target, hold_ms = _get_target(proposal.fields["effect"]), parameters.get_int_parameter(state.policy, "hold_ms")
+    assert proposal.effect["kind"] == "hold"
+    target, hold_ms = _get_target(proposal.effect), parameters.get_int_parameter(state.policy, "hold_ms")
     if not hold_ms or not is_steward(state, proposal.member_id):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only a steward can place a hold, and only if hold_ms is set")
     earlier = [hold for hold in state.holds.values() if hold.target.member_id == target.member_id]
@@ -75,7 +79,7 @@ def place_interim_hold(poll: PollState, state: CoopState) -> CoopState:
     return replace(state, holds={**state.holds, poll.poll_id: hold})
 
 
-def enact_hold(effect: Mapping[str, Any], poll: PollState, state: CoopState) -> CoopState:
+def enact_hold(effect: ListingHold, poll: PollState, state: CoopState) -> CoopState:
     """Confirm a hold for the period that the members voted on, even if it has lapsed in the meantime."""
     hold = HoldEntry(_get_target(effect), state.time_ms + effect["for_ms"], is_confirmed=True)
     return replace(state, holds={**state.holds, poll.poll_id: hold})
@@ -104,5 +108,5 @@ def remove_expired_holds(state: CoopState) -> CoopState:
     return state if len(remaining) == len(state.holds) else replace(state, holds=remaining)
 
 
-def _get_target(effect: Mapping[str, Any]) -> ModerationTarget:
+def _get_target(effect: ListingHold) -> ModerationTarget:
     return ModerationTarget(effect["member"], effect.get("sku", ""), tuple(effect.get("fingerprints", ())))

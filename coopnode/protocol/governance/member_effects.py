@@ -6,9 +6,7 @@ delays the expulsion. See protocol/spec/voting.md.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
@@ -17,13 +15,20 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import holds
 from coopnode.protocol.governance.admission import admit_member, verify_application
+from coopnode.protocol.governance.effect_types import (
+    Admission,
+    Appeal,
+    Expulsion,
+    KeyReplacement,
+    Reinstatement,
+    Suspension,
+)
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOMER, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_SIGNED_BYTES
 
 MAX_SUSPENSION_MS = 180 * DAY_MS
-EffectFields = Mapping[str, Any]
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 ADMIT_FIELDS: dict[str, validation.FieldValidator] = {"application": validation.blob(65, MAX_SIGNED_BYTES)}
 SUSPEND_FIELDS: dict[str, validation.FieldValidator] = {
@@ -36,18 +41,18 @@ REKEY_FIELDS: dict[str, validation.FieldValidator] = {
 }
 
 
-def check_admit(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def check_admit(effect: Admission, proposal: SignedStatement, state: CoopState) -> None:
     """Raise ProtocolError if the membership application in an admission proposal is invalid."""
     verify_application(effect["application"], state)
 
 
-def enact_admit(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def enact_admit(effect: Admission, poll: PollState, state: CoopState) -> CoopState:
     """Admit an applicant after a vote, recording the poll's proposer as their sponsor."""
     newcomer, application = verify_application(effect["application"], state)
     return admit_member(state, newcomer, application, poll.proposal.member_id)
 
 
-def check_suspend(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def check_suspend(effect: Suspension, proposal: SignedStatement, state: CoopState) -> None:
     """Require that the target of a suspension is a member and not the only voter.
 
     Raises ProtocolError (not_member, bad_action).
@@ -55,14 +60,14 @@ def check_suspend(effect: EffectFields, proposal: SignedStatement, state: CoopSt
     _check_not_last_voter(effect["member"], state)
 
 
-def enact_suspend(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def enact_suspend(effect: Suspension, poll: PollState, state: CoopState) -> CoopState:
     """Suspend the member, without shortening an existing suspension."""
     entry = state.require_member(effect["member"])
     until_ms = max(state.time_ms + effect["for_ms"], entry.suspended_until_ms)
     return state.with_member(replace(entry, suspended_until_ms=until_ms))
 
 
-def check_expel(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def check_expel(effect: Expulsion, proposal: SignedStatement, state: CoopState) -> None:
     """Require that the target of an expulsion is a member and not the only voter.
 
     Raises ProtocolError (not_member, bad_action).
@@ -78,7 +83,7 @@ def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
         )
 
 
-def enact_expel(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def enact_expel(effect: Expulsion, poll: PollState, state: CoopState) -> CoopState:
     """Mark the member as expelled. Their roster entry is kept to verify what they signed earlier."""
     entry = state.require_member(effect["member"]).without_readiness(state.slot, EXPELLED)
     return state.with_member(replace(entry, suspended_until_ms=0))
@@ -96,13 +101,11 @@ def suspend_pending_expulsion(poll: PollState, state: CoopState) -> CoopState:
 
 def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
     """Return the IDs of members whose expulsion has passed but is not yet in effect."""
-    expulsions = [
-        poll for poll in state.polls.values() if poll.effect["kind"] == "expel" and poll.enact_at_ms is not None
-    ]
-    return frozenset(poll.effect["member"] for poll in expulsions)
+    passed = (poll.effect for poll in state.polls.values() if poll.enact_at_ms is not None)
+    return frozenset(effect["member"] for effect in passed if effect["kind"] == "expel")
 
 
-def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def check_reinstate(effect: Reinstatement, proposal: SignedStatement, state: CoopState) -> None:
     """Require that the person to reinstate is suspended, on hold, or a non-voting or former member.
 
     Raises ProtocolError (bad_action) otherwise, or if their expulsion is pending.
@@ -118,7 +121,7 @@ def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: Coop
         raise ProtocolError(RejectionReason.BAD_ACTION, "a passed expulsion can only be lifted by an appeal")
 
 
-def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def enact_reinstate(effect: Reinstatement, poll: PollState, state: CoopState) -> CoopState:
     """Do the first that applies: end a suspension, lift the member's holds, or readmit them as a newcomer."""
     entry = state.members[effect["member"]]
     if entry.suspended_until_ms:
@@ -137,7 +140,7 @@ def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> 
     )
 
 
-def check_appeal(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def check_appeal(effect: Appeal, proposal: SignedStatement, state: CoopState) -> None:
     """Require that the member who appeals has a pending expulsion. Raises ProtocolError (bad_action, not_entitled)."""
     poll = state.polls.get(effect["poll"])
     if poll is None or poll.effect["kind"] != "expel" or poll.enact_at_ms is None:
@@ -159,9 +162,10 @@ def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
     ]
 
 
-def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def enact_appeal(effect: Appeal, poll: PollState, state: CoopState) -> CoopState:
     """Cancel the appealed expulsion and lift the member's suspension, unless another expulsion is pending."""
     expulsion = state.polls[effect["poll"]]
+    assert expulsion.effect["kind"] == "expel", "checked by check_appeal"
     entry = state.require_member(expulsion.effect["member"])
     after = state.with_outcome(expulsion, PollResult.VOID)
     if entry.member_id in get_pending_expulsions(after):
@@ -169,7 +173,7 @@ def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> Coo
     return after.with_member(replace(entry, suspended_until_ms=0))
 
 
-def check_rekey(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+def check_rekey(effect: KeyReplacement, proposal: SignedStatement, state: CoopState) -> None:
     """Require that a key change put to a vote directly follows the member's last recorded key change.
 
     It does not matter who signed it. Raises ProtocolError (not_successor).
@@ -177,7 +181,7 @@ def check_rekey(effect: EffectFields, proposal: SignedStatement, state: CoopStat
     _decode_rekey_statement(effect, state)
 
 
-def enact_rekey(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+def enact_rekey(effect: KeyReplacement, poll: PollState, state: CoopState) -> CoopState:
     """Record a member's key change that a vote approved.
 
     A vote can approve a change that lacks an authorized signature, or choose between conflicting changes.
@@ -185,7 +189,7 @@ def enact_rekey(effect: EffectFields, poll: PollState, state: CoopState) -> Coop
     return record_key_change(state, effect["member"], [_decode_rekey_statement(effect, state)])
 
 
-def _decode_rekey_statement(effect: EffectFields, state: CoopState) -> IdentityStatement:
+def _decode_rekey_statement(effect: KeyReplacement, state: CoopState) -> IdentityStatement:
     entry = state.require_member(effect["member"])
     statement = identity.decode_identity_statement(effect["statement"])
     if statement.prev != entry.identity_id or statement.epoch <= entry.epoch:

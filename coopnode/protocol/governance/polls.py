@@ -17,6 +17,9 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import tally
 from coopnode.protocol.governance.charter import VotingRule
+from coopnode.protocol.governance.effect_types import (
+    Effect,
+)
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress, SecretStep
 from coopnode.protocol.governance.statements import SignedStatement
@@ -92,10 +95,9 @@ class PollState:
         return self.proposal.statement_id
 
     @property
-    def effect(self) -> dict[str, Any]:
+    def effect(self) -> Effect:
         """What the proposal changes if it passes."""
-        effect: dict[str, Any] = self.proposal.fields["effect"]
-        return effect
+        return self.proposal.effect
 
     @property
     def base_id(self) -> bytes:

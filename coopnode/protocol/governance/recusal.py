@@ -10,18 +10,18 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 
 MIN_VOTERS_AFTER_RECUSAL = 2
-_SUBJECT_EFFECTS = frozenset({"suspend", "hold", "expel", "recall"})
-"""Candidates vote in elections, and members must be able to vote against the replacement of their key. The subject of
-an appeal or a reinstatement has no vote in any case."""
 
 
 def select_voters(proposal: SignedStatement, state: CoopState) -> tuple[tuple[bytes, ...], bytes | None]:
     """Return a new poll's sorted voters, and the active member with a personal interest in it, recused or not."""
-    effect = proposal.fields["effect"]
-    if effect["kind"] in _SUBJECT_EFFECTS:
+    effect = proposal.effect
+    interested_id: bytes | None
+    # Candidates vote in elections, and members must be able to vote against the replacement of their key. The subject
+    # of an appeal or a reinstatement has no vote in any case.
+    if effect["kind"] in ("suspend", "hold", "expel", "recall"):
         interested_id, parameter = effect["member"], "recuse_subject"
     else:
-        interested_id, parameter = effect.get("payee"), "recuse_payee"
+        interested_id, parameter = effect.get("payee") if effect["kind"] == "spend" else None, "recuse_payee"
     others = tuple(member_id for member_id in state.active if member_id != interested_id)
     if others == state.active:
         return others, None

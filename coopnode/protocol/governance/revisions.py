@@ -83,7 +83,7 @@ def revise_proposal(
 def check_germane(proposal: SignedStatement, amendment: SignedStatement) -> None:
     """Raise ProtocolError (bad_action) if an amendment changes what or whom the original proposal is about."""
     original, amended = (
-        {name: value for name, value in statement.fields["effect"].items() if name not in AMENDABLE_EFFECT_FIELDS}
+        {name: value for name, value in statement.effect.items() if name not in AMENDABLE_EFFECT_FIELDS}
         for statement in (revise_proposal(proposal, None), amendment)
     )
     if original != amended:

@@ -18,6 +18,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.effect_types import Effect
 from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS
 from coopnode.protocol.limits import (
     BALLOT_LIST_PART_IDS,
@@ -303,6 +304,12 @@ class SignedStatement:
     epoch: int
     revision: int
     fields: dict[str, Any]
+
+    @property
+    def effect(self) -> Effect:
+        """What a proposal or amendment does. Until `effects.get_effect_definition` accepts it, rely only on `kind`."""
+        effect: Effect = self.fields["effect"]
+        return effect
 
     @property
     def order(self) -> tuple[int, int]:

@@ -37,6 +37,9 @@ from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
+from coopnode.protocol.governance.effect_types import (
+    get_parameter_name,
+)
 from coopnode.protocol.governance.statements import SECOND, decode_statement
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -175,7 +178,7 @@ def build_ballot_form(
     details, status = governance.serialize_detail(proposal), ballot_status.get_ballot_status(tx, context, proposal_id)
     in_person = (ballot for ballot in details.ballots if ballot.proxy_holder is None)
     own_ballot = next((ballot for ballot in in_person if ballot.member == context.member_id.hex()), None)
-    parameter = proposal.fields["effect"].get("name", "")
+    parameter = get_parameter_name(proposal.effect)
     number = own_ballot.choice if own_ballot and details.method == effects.MEDIAN else ""
     if number and isinstance(status.choice, int) and parameter.endswith("_bp"):
         number = format_scaled(status.choice, 2)  # the field's label has the percent sign

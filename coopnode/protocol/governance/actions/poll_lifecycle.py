@@ -27,6 +27,9 @@ from coopnode.protocol.governance import (
     tally,
 )
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
+from coopnode.protocol.governance.effect_types import (
+    list_candidates,
+)
 from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
 from coopnode.protocol.governance.secret_ballots import elections, secrecy
@@ -109,7 +112,7 @@ def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
 
     Appeals and interim holds need none.
     """
-    if proposal.fields["effect"]["kind"] == "appeal" or holds.is_interim(proposal.fields["effect"]):
+    if proposal.effect["kind"] == "appeal" or holds.is_interim(proposal.effect):
         return 0
     return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
 
@@ -125,15 +128,15 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"the proposal exceeds {MAX_PROPOSAL_BYTES} bytes")
     if proposal.statement_id in state.polls or proposal.statement_id in state.outcomes:
         raise ProtocolError(RejectionReason.BAD_ACTION, "a poll was already opened for this proposal")
-    if proposal.fields["effect"]["kind"] != "appeal":
+    if proposal.effect["kind"] != "appeal":
         _check_can_propose(proposal.member_id, state)
     decision = effects.check_effect(proposal, state)
-    if holds.is_interim(proposal.fields["effect"]):
+    if holds.is_interim(proposal.effect):
         holds.get_interim_end_ms(proposal, state)  # Only now: the vote stands even if the steward leaves office.
     rule = state.charter[decision]
     opens_ms, closes_ms = revisions.get_voting_period(proposal.fields, rule, state.time_ms + rule.notice_ms)
     voters, interested_id = recusal.select_voters(proposal, state)
-    is_candidate = proposal.member_id in proposal.fields["effect"].get("candidates", ())
+    is_candidate = proposal.member_id in list_candidates(proposal.effect)
     low, high = effects.get_ballot_range(proposal, state)
     poll = PollState(
         proposal=proposal,

@@ -15,6 +15,9 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import effects, polls, proxies, revisions, statements, tally
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
+from coopnode.protocol.governance.effect_types import (
+    list_candidates,
+)
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.state import CoopState
@@ -152,8 +155,8 @@ def _nominate(statement: SignedStatement, state: CoopState) -> CoopState:
     _require(poll.effect["kind"] == "elect", "the poll is not an election")
     _require(statement.member_id in poll.electorate, "only a voter can nominate", RejectionReason.NOT_ENTITLED)
     _require(state.is_active(candidate_id), "the candidate is not an active member", RejectionReason.NOT_MEMBER)
-    _require(candidate_id not in poll.effect["candidates"], "the member is already a candidate")
-    _require(len(poll.effect["candidates"]) < MAX_OPTIONS, f"an election has at most {MAX_OPTIONS} candidates")
+    _require(candidate_id not in list_candidates(poll.effect), "the member is already a candidate")
+    _require(len(list_candidates(poll.effect)) < MAX_OPTIONS, f"an election has at most {MAX_OPTIONS} candidates")
     nominations, responses = poll.revisions.nominations, poll.revisions.responses
     own_count = sum(nominator_id == statement.member_id != nominee_id for nominee_id, nominator_id in nominations)
     if candidate_id == statement.member_id:
@@ -167,7 +170,7 @@ def _nominate(statement: SignedStatement, state: CoopState) -> CoopState:
 def _respond(statement: SignedStatement, state: CoopState) -> CoopState:
     poll, responses = _get_poll(statement, state), {statement.member_id: statement.fields["accept"]}
     _require(state.time_ms < poll.closes_at_ms, "voting has ended", RejectionReason.POLL_CLOSED)
-    _require(statement.member_id in poll.effect.get("candidates", ()), "not a candidate", RejectionReason.NOT_ENTITLED)
+    _require(statement.member_id in list_candidates(poll.effect), "not a candidate", RejectionReason.NOT_ENTITLED)
     # Declining is final, so that nobody can replay an earlier acceptance.
     recorded = dict(poll.revisions.responses)
     _require(recorded.get(statement.member_id) not in (False, statement.fields["accept"]), "already answered")

@@ -8,6 +8,9 @@ from itertools import count
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.effect_types import (
+    get_parameter_name,
+)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretProgress
 from coopnode.protocol.governance.simplex import quorum_size
@@ -77,7 +80,7 @@ def apply_secrecy(poll: PollState, state: CoopState) -> PollState:
         return poll
     values: tuple[int, ...] = ()
     if poll.question.method == "number":
-        name = poll.effect["name"]
+        name = get_parameter_name(poll.effect)
         current = parameters.get_int_parameter(state.policy, name)
         values = list_ballot_values(poll.low, poll.high, current, is_duration=name.endswith("_ms"))
     # No extension, which needs an interim count: two totals that differ by one ballot reveal it.

@@ -111,7 +111,9 @@ def make_election(harness: CoopHarness, by: int, about: int) -> Action:
 def make_appeal(harness: CoopHarness, by: int, index: int) -> Action:
     expulsions = [poll for poll in harness.state.polls.values() if poll.effect["kind"] == "expel"]
     against = expulsions[index % len(expulsions)] if expulsions else None
-    appellant = pick_member(harness, by) if against is None else harness.get_member(against.effect["member"])
+    appellant = (
+        pick_member(harness, by) if against is None else harness.get_member(against.proposal.fields["effect"]["member"])
+    )
     return harness.make_open_action(
         harness.make_proposal(
             "appeal", proposer=appellant, poll=derive_bytes(index) if against is None else against.poll_id
