@@ -16,7 +16,6 @@ from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
-from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
 from coopnode.sales.legal.schemas import LegalTextVersion
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
@@ -355,15 +354,15 @@ class BuyItems(RpcRequest[OrderView], tag="order.buy"):
 
 
 _SELLER_PERMISSIONS: dict[str, Permission] = {
-    OrderEventKind.QUOTE: Permission.CUSTOMER_PRICES_WRITE,
-    OrderEventKind.SHIPMENT: Permission.SHIPMENTS_WRITE,
-    OrderEventKind.RECEIVE_RETURN: Permission.SHIPMENTS_WRITE,
-    OrderEventKind.INVOICE: Permission.INVOICES_WRITE,
-    OrderEventKind.CREDIT_NOTE: Permission.INVOICES_WRITE,
-    OrderEventKind.REFUND: Permission.PAYMENTS_WRITE,
-    OrderEventKind.CONFIRM_PAYMENT: Permission.PAYMENTS_WRITE,
-    OrderEventKind.PAYMENT_REMINDER: Permission.PAYMENTS_WRITE,
-    OrderEventKind.PAYMENT_LINK: Permission.BANK_DETAILS_WRITE,
+    "quote": Permission.CUSTOMER_PRICES_WRITE,
+    "shipment": Permission.SHIPMENTS_WRITE,
+    "receive_return": Permission.SHIPMENTS_WRITE,
+    "invoice": Permission.INVOICES_WRITE,
+    "credit_note": Permission.INVOICES_WRITE,
+    "refund": Permission.PAYMENTS_WRITE,
+    "confirm_payment": Permission.PAYMENTS_WRITE,
+    "payment_reminder": Permission.PAYMENTS_WRITE,
+    "payment_link": Permission.BANK_DETAILS_WRITE,
 }
 
 
@@ -391,7 +390,7 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
 
     def is_sensitive(self) -> bool:
         """Return whether the event tells the customer where to pay."""
-        return self.action == OrderEventKind.PAYMENT_LINK
+        return self.action == "payment_link"
 
 
 class CustomerErasure(Struct):
