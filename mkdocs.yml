@@ -107,6 +107,7 @@ nav:
       - reference/http-api.md
   - Development:
       - development/modules.md
+      - development/operations.md
       - development/testing.md
       - development/design-system.md
       - development/integrations.md

@@ -21,6 +21,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 
 if TYPE_CHECKING:
+    from coopnode.common.config import NodeConfig
     from coopnode.common.rpc import ResultT, RpcRequest
 
 PASSPHRASE_ENV_VAR = "COOPNODE_PASSPHRASE"  # noqa: S105 - (a variable name, not a secret)
@@ -35,6 +36,12 @@ class CliContext:
     """The data directory selected by `--home`; passed to every command."""
 
     data_dir: DataDirectory
+
+    def load_config(self) -> NodeConfig:
+        """Read the node's settings."""
+        from coopnode.common.config import load_config  # `--help` must import only click
+
+        return load_config(self.data_dir.config)
 
     @contextmanager
     def open_client(self, key_passphrase: str | None = None) -> Iterator[RpcClient]:

@@ -14,6 +14,7 @@ from typing import Any, Literal, TypeVar
 import msgspec
 
 from coopnode.client.transport import HttpTransport
+from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import ApiRequest
 from coopnode.integrations import schemas
 from coopnode.integrations.schemas import AdminOrder, AdminProduct, StockLevel
@@ -35,6 +36,14 @@ class AdminClient:
     def __init__(self, url: str, token: str, *, timeout_s: float = 60.0) -> None:
         self._transport = HttpTransport(url, timeout_s)
         self._headers = {"Authorization": f"Bearer {token}"}
+
+    def execute(self, request: RpcRequest[ResultT], idempotency_key: str = "") -> ResultT:
+        """Run an operation that declares an `http` route."""
+        endpoint, fields = endpoints.derive_endpoint(type(request)), msgspec.structs.asdict(request)
+        path = {name: fields.pop(name) for name in endpoint.path_params}
+        params = (endpoint.body_type or endpoint.query_type)(**fields)
+        result: ResultT = self.call(endpoint, params if fields else None, idempotency_key, **path)
+        return result
 
     def call(
         self,

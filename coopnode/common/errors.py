@@ -6,6 +6,8 @@ data from peers raises `ProtocolError` instead.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Self
 
 from coopnode.common.i18n import Message
@@ -65,3 +67,12 @@ def truncate_input(value: object) -> str:
 
 class ParseError(TranslatableError, ValueError):
     """A value, such as a cell of an imported file, cannot be parsed. The message omits the row number."""
+
+
+@contextmanager
+def parsing_input(field: str = "") -> Iterator[None]:
+    """Turn a ParseError in the block into an InvalidInputError, which a form shows beside *field*."""
+    try:
+        yield
+    except ParseError as error:
+        raise InvalidInputError("{reason:sentence}", reason=error).for_field(field) from error

@@ -61,6 +61,8 @@ class Manifest:
     """Prefixes of public paths. The file has `create_routes(services: WebServices)`."""
     admin_routes: NamesByFile = field(default_factory=dict)
     """Prefixes of admin paths. The file has `create_routes(admin: AdminAuth)`."""
+    admin_api: Sequence[str] = ()
+    """Files with requests that declare an `http` route."""
     messages: NamesByFile = field(default_factory=dict)
     """Kinds of direct messages. The file has `HANDLERS`."""
     jobs: NamesByFile = field(default_factory=dict)

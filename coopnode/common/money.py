@@ -14,7 +14,7 @@ from fractions import Fraction
 from functools import lru_cache
 
 from coopnode.common import i18n
-from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.errors import InvalidInputError, ParseError, parsing_input
 from coopnode.protocol.decimals import (
     RATE_PLACES,
     ExactNumber,
@@ -119,10 +119,8 @@ def _to_price_minor(price: Decimal, currency: str, text: str) -> int:
 
 def parse_price_input(text: str, currency: str) -> int:
     """Parse a price that a user typed. Unlike `parse_price`, it raises InvalidInputError."""
-    try:
+    with parsing_input():
         return parse_price(text, currency)
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def parse_money(text: str, default_currency: str = "") -> tuple[int, str]:
@@ -133,10 +131,8 @@ def parse_money(text: str, default_currency: str = "") -> tuple[int, str]:
     # Without this check, "5 mil" would be 5 units of a currency named MIL.
     if match is None or not currency or (currency != default_currency and not i18n.is_current_currency(currency)):
         raise InvalidInputError("Enter an amount with its currency, such as 1200 EUR.")
-    try:
+    with parsing_input():
         return _to_price_minor(parse_figure(match["amount"]), currency, text), currency
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def parse_amount(text: str, currency: str) -> int:

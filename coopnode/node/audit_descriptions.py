@@ -15,7 +15,6 @@ _SENSITIVE_DESCRIPTIONS = {
     "account.replace_recovery_codes": Message("Created new recovery codes"),
     "login.recovery_code": Message("Used a recovery code"),
     "key.recover": Message("Replaced the shop's signing key"),
-    "settings.back_up": Message("Created a backup"),
     "settings.download_backup": Message("Downloaded a backup"),
     "settings.save": Message("Changed email, address, backup or advanced settings"),
     "invoice.settings.set": Message("Changed the bank details on invoices"),

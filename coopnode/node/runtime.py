@@ -267,7 +267,7 @@ class NodeRuntime:
     ) -> T:
         """Run an RPC operation if *actor* may, and write the audit log. Raises as `execute` and `Actor.require` do.
 
-        *run* takes the place of `execute` for an operation that needs the web server's state.
+        *run* takes the place of `execute` where a front end runs the operation differently, as in the background.
         """
         operation, stored_count = registry.find_operation(get_operation_name(type(request))), len(actor.events)
         try:

@@ -9,7 +9,7 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.errors import InvalidInputError, NodeError, ParseError, truncate_input
+from coopnode.common.errors import InvalidInputError, NodeError, parsing_input, truncate_input
 from coopnode.common.money import format_minor, parse_price
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
@@ -280,10 +280,8 @@ def _resolve_currency(context: NodeContext, text: str) -> str:
 
 
 def _parse_amount(text: str, currency: str) -> int:
-    try:
+    with parsing_input():
         return parse_price(text, currency)
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:

@@ -111,6 +111,7 @@ ERROR_SOURCES = (
     "coopnode/web/services",
     "coopnode/web/setup",
     "coopnode/web/shop",
+    "coopnode/web/static_files.py",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
 TERMINAL_ONLY = re.compile(r"/modules/(hub/|simulator/|.*/(cli|api)[/.])")

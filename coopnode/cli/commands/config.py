@@ -28,9 +28,9 @@ def config_group() -> None:
 @add_command(config_group, "list")
 def list_settings(state: CliContext) -> None:
     """List all settings. Secrets are never shown."""
-    from coopnode.common.config import SETTINGS, is_set_by_environment, load_config
+    from coopnode.common.config import SETTINGS, is_set_by_environment
 
-    config = load_config(state.data_dir.config)
+    config = state.load_config()
     output.exit_if_json({name: _get_value(config, name) for name in SETTINGS})
     rows = [
         (name, _format_value(config, name), f"{setting.label}{' (from the environment)' * is_set_by_environment(name)}")
@@ -43,11 +43,10 @@ def list_settings(state: CliContext) -> None:
 @click.argument("name")
 def get_setting(state: CliContext, name: str) -> None:
     """Print the value of the setting NAME. Secrets are never shown."""
-    from coopnode.common.config import load_config
     from coopnode.common.setting_changes import get_definition
 
     get_definition(name)
-    config = load_config(state.data_dir.config)
+    config = state.load_config()
     output.exit_if_json({name: _get_value(config, name)})
     output.print_line(_format_value(config, name))
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
 from coopnode.cli import output
@@ -26,30 +28,21 @@ def delivery_days() -> None:
 )
 @click.argument("method")
 @click.argument("weekdays", nargs=-1, required=True, type=click.Choice(WEEKDAYS, case_sensitive=False))
-@click.option("--days-before", type=int, default=1, show_default=True, help="Orders close this many days before.")
-@click.option("--cutoff", default="12:00", show_default=True, help="Local time at which they close.")
+@click.option(
+    "--days-before", "cutoff_days", type=int, default=1, show_default=True, help="Orders close this many days before."
+)
+@click.option("--cutoff", "cutoff_time", default="12:00", show_default=True, help="Local time at which they close.")
 @click.option("--time-zone", default="", help="Such as Europe/Berlin. Default: that of your location.")
 @click.option("--hours", default="", help="Hours to show to buyers, such as 14:00-18:00.")
 @click.option("--capacity", type=int, help="Orders per day. Default: no limit.")
 @click.option("--closed", multiple=True, help="A date, or a period such as 2027-08-02..2027-08-15. Repeatable.")
-def set_days(
-    state: CliContext,
-    method: str,
-    weekdays: tuple[str, ...],
-    *,
-    days_before: int,
-    cutoff: str,
-    time_zone: str,
-    hours: str,
-    capacity: int | None,
-    closed: tuple[str, ...],
-) -> None:
+def set_days(state: CliContext, method: str, weekdays: tuple[str, ...], **fields: Any) -> None:
     """Offer METHOD only on these weekdays, replacing its previous days.
 
     METHOD is the name of a shipping method, or pick-up. Existing orders keep their days.
     """
     numbers = tuple(WEEKDAYS.index(name) + 1 for name in weekdays)
-    request = SetDeliveryDays(method, numbers, days_before, cutoff, time_zone, hours, capacity, closed)
+    request = SetDeliveryDays(method, numbers, **fields)
     output.print_published(state.execute(request), f"Saved the days of '{method}'.")
 
 

@@ -88,11 +88,11 @@ def disable(state: CliContext) -> None:
 
     A running node is restarted. Other members then reach it through a port mapping or a relay.
     """
-    from coopnode.common.config import load_config, update_setting
+    from coopnode.common.config import update_setting
     from coopnode.common.https_config import HTTPS_OFF
 
     state.data_dir.check_exists()
-    config = load_config(state.data_dir.config)
+    config = state.load_config()
     if config.https == HTTPS_OFF:
         output.print_line("HTTPS is already off.")
         if config.public_url.startswith("https://"):

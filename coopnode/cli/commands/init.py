@@ -199,11 +199,10 @@ def set_profile(
     **texts: str | None,
 ) -> None:
     """Publish your profile, replacing the previous one entirely."""
-    from coopnode.common import config
     from coopnode.storage.image_store import ImageStore
 
     new_profile = ProfileInput(
-        name=config.load_config(state.data_dir.config).name if name is None else name,
+        name=state.load_config().name if name is None else name,
         languages=list(languages) or None,
         place=None if location is None else _parse_coordinates(location),
         logo=None if logo is None else ImageStore(state.data_dir.images).add_own_image(logo.read()).hex(),

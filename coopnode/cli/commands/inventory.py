@@ -11,7 +11,7 @@ from coopnode.cli.commands import inventory_export, inventory_import
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
-from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.errors import InvalidInputError, ParseError, parsing_input
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     GetInventoryItem,
@@ -170,7 +170,7 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
     listing: dict[str, Any] = {} if title else _fetch_product_data(state, options["gtin"])
     title = title or listing.get("title", "")
     listing |= {name: options[name] for name in ("text", "brand", "url") if options[name] is not None}
-    try:
+    with parsing_input():
         listing["title"] = fields.parse_title(title)
         if options["price"] is not None:
             currency = options["currency"] or _get_default_currency(state)
@@ -182,8 +182,6 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
             listing["gtin"] = fields.parse_gtin(options["gtin"])
         if options["unit"] is not None:
             listing["unit"] = fields.parse_unit_code(options["unit"])
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
     if options["category"] is not None:
         listing["category"] = fields.parse_category_path(options["category"])
     if options["is_net"]:
@@ -207,9 +205,8 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
 
 
 def _get_default_currency(state: CliContext) -> str:
-    from coopnode.common import config
 
-    return config.load_config(state.data_dir.config).currency
+    return state.load_config().currency
 
 
 inventory.add_command(inventory_import.import_inventory)

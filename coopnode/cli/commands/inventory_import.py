@@ -60,11 +60,10 @@ def import_inventory(
     The column mapping is saved for future files with the same header.
     """
     from coopnode.cli.commands import inventory_columns
-    from coopnode.common import config
 
     state.data_dir.check_exists()
     _check_readable(file)
-    currency_code = currency or config.load_config(state.data_dir.config).currency
+    currency_code = currency or state.load_config().currency
     if not re.fullmatch("[A-Z]{3}", currency_code):
         raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency_code[:40])
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:

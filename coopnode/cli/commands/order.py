@@ -222,8 +222,6 @@ def buy_items(
     MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
     `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
-    from coopnode.common import config
-
     shipping_address = parse_address_options(details, "")
     customer = CustomerDetails(
         details["name"],
@@ -234,7 +232,7 @@ def buy_items(
     )
     price_limit = None
     if max_total is not None:
-        currency = currency or config.load_config(state.data_dir.config).currency
+        currency = currency or state.load_config().currency
         price_limit = OrderPriceLimit(parse_amount_option(max_total, currency), currency, shipping_method)
     response = state.execute_and_broadcast(
         BuyItems(

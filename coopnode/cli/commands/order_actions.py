@@ -13,7 +13,7 @@ from coopnode.cli.context import CliContext, F, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common import regions
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import InvalidInputError, NodeError, parsing_input
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
     INCOMPLETE_INVOICE,
@@ -72,8 +72,7 @@ def order() -> None:
     """
 
 
-def _order_argument(function: F) -> F:
-    return click.argument("name", metavar="ORDER")(function)
+_order_argument = click.argument("name", metavar="ORDER")
 
 
 def _lines_option(function: F) -> F:
@@ -81,8 +80,7 @@ def _lines_option(function: F) -> F:
     return click.option("--line", "lines", multiple=True, metavar="SKU[=QUANTITY]", help=text)(function)
 
 
-def _text_option(function: F) -> F:
-    return click.option("--text", help="Message to the other party.")(function)
+_text_option = click.option("--text", help="Message to the other party.")
 
 
 def _payment_options(function: F) -> F:
@@ -117,8 +115,7 @@ def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddr
     return address if any(values) else None
 
 
-def _currency_option(function: F) -> F:
-    return click.option("--currency", type=CURRENCY, help="Currency of --amount, if it is not the order's.")(function)
+_currency_option = click.option("--currency", type=CURRENCY, help="Currency of --amount, if it is not the order's.")
 
 
 # Seller actions
@@ -150,24 +147,9 @@ def reject_order(state: CliContext, name: str, *, reason: str) -> None:
 @click.option("--tracking-number", help="Tracking number or link, or the link to a digital product.")
 @click.option("--shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
 @_text_option
-def ship_order(
-    state: CliContext,
-    name: str,
-    *,
-    lines: tuple[str, ...],
-    carrier: str | None,
-    tracking_number: str | None,
-    shipment: int | None,
-    text: str | None,
-) -> None:
+def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark all or part of an order as shipped."""
-    data = {
-        "status": "shipped",
-        "carrier": carrier,
-        "tracking_number": tracking_number,
-        "shipment": shipment,
-        "text": text,
-    }
+    data = {"status": "shipped", **fields}
     _submit_action(state, name, "shipment", SELLER, data, lines=_LineSelection(lines, lambda line: line.unfulfilled))
 
 
@@ -176,9 +158,9 @@ def ship_order(
 @_lines_option
 @click.option("--location", help="Pickup location, if not your shop.")
 @_text_option
-def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], location: str | None, text: str | None) -> None:
+def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark items as ready for pickup."""
-    data = {"status": "ready", "location": location, "text": text}
+    data = {"status": "ready", **fields}
     _submit_action(state, name, "shipment", SELLER, data, lines=_LineSelection(lines, lambda line: line.unfulfilled))
 
 
@@ -189,14 +171,14 @@ def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], location
 @_lines_option
 @click.option("--restock/--no-restock", default=True, show_default=True, help="Put the items back into stock.")
 @_text_option
-def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], restock: bool, text: str | None) -> None:
+def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Receive returned items, or empty containers as SKU:deposit."""
     _submit_action(
         state,
         name,
         "receive_return",
         SELLER,
-        {"restock": restock, "text": text},
+        fields,
         lines=_LineSelection(lines, lambda line: line.unreturned),
     )
 
@@ -205,11 +187,9 @@ def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], rest
 @_order_argument
 @_payment_options
 @_currency_option
-def confirm_payment(
-    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None
-) -> None:
+def confirm_payment(state: CliContext, name: str, *, amount: str | None, **fields: object) -> None:
     """Confirm the buyer's payment."""
-    _submit_action(state, name, "confirm_payment", SELLER, {"method": method, "currency": currency}, amount=amount)
+    _submit_action(state, name, "confirm_payment", SELLER, fields, amount=amount)
 
 
 @add_command(order, "refund", "2027-00012 --amount 2.50 --method cash")
@@ -217,16 +197,12 @@ def confirm_payment(
 @_payment_options
 @_currency_option
 @click.option("--keep-price", is_flag=True, help="Do not lower the price, so that the buyer owes the amount again.")
-def record_refund(
-    state: CliContext, name: str, *, amount: str | None, method: str | None, currency: str | None, keep_price: bool
-) -> None:
+def record_refund(state: CliContext, name: str, *, amount: str | None, keep_price: bool, **fields: object) -> None:
     """Record a refund. What exceeds the refund that is due lowers the price.
 
     This does not transfer any money; for card payments, use `coopnode payment refund`.
     """
-    _submit_action(
-        state, name, "refund", SELLER, {"method": method, "currency": currency}, keep_price=keep_price, amount=amount
-    )
+    _submit_action(state, name, "refund", SELLER, fields, keep_price=keep_price, amount=amount)
 
 
 @add_command(order, "remind", "2027-00012 --text 'Please pay by Friday.'")
@@ -337,16 +313,14 @@ def issue_credit_note(
 @_lines_option
 @click.option("--shipment", type=click.IntRange(1), help="Limit to this shipment.")
 @_text_option
-def mark_received(
-    state: CliContext, name: str, *, lines: tuple[str, ...], shipment: int | None, text: str | None
-) -> None:
+def mark_received(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark items as received."""
     _submit_action(
         state,
         name,
         "receive",
         BUYER,
-        {"shipment": shipment, "text": text},
+        fields,
         lines=_LineSelection(lines, lambda line: line.in_transit),
     )
 
@@ -475,13 +449,10 @@ def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
 
 def parse_amount_option(text: str, currency: str) -> int:
     """Parse an amount into minor units. Raises InvalidInputError."""
-    from coopnode.common.errors import ParseError
     from coopnode.common.money import parse_amount
 
-    try:
+    with parsing_input():
         return parse_amount(text, currency)
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def print_action_result(view: OrderView, action: str) -> None:

@@ -215,13 +215,11 @@ def restart(state: CliContext) -> None:
 
     The port stays open during the restart, so requests are delayed but not refused.
     """
-    from coopnode.common import config
-
     state.data_dir.check_exists()
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
         raise NodeError("No node is running in {path}. Start it: `coopnode run`.", path=state.data_dir.path)
-    config.load_config(state.data_dir.config)  # report invalid settings while the node is still running
+    state.load_config()  # report invalid settings while the node is still running
     url = restart_node(state.data_dir, client)
     output.exit_if_json({"restarted": True, "url": url})
     output.print_line(f"The node has restarted: {url}")

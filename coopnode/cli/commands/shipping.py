@@ -8,7 +8,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY, CURRENCY
-from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
@@ -68,9 +68,7 @@ def set_shipping_method(
 
     Rates by weight use the products' weights. A product without one counts as weightless.
     """
-    from coopnode.common import config
-
-    currency = currency or config.load_config(state.data_dir.config).currency
+    currency = currency or state.load_config().currency
     request = SetShippingMethod(
         name=name,
         fee_minor=parse_price_input(fee, currency),
@@ -117,10 +115,8 @@ def _format_row(method: ShippingTermsView) -> tuple[str, ...]:
 
 
 def _parse_weight_rates(texts: tuple[str, ...], currency: str) -> tuple[tuple[int, int], ...]:
-    try:
+    with parsing_input():
         return tuple(parse_weight_rate(text, currency) for text in texts)
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def _parse_days(text: str) -> tuple[int, int]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
 from coopnode.accounts.rpc_schemas import (
@@ -67,22 +69,14 @@ def reset_user(state: CliContext, username: str) -> None:
 @click.option("--channel", type=click.Choice([channel.value for channel in AuditChannel]), help="Only this channel.")
 @click.option("--search", "text", default="", help="Only actions or targets that contain this text.")
 @click.option("--since", default="", metavar="DATE", help="Only from this day on, such as 2026-12-31.")
-@click.option("--sensitive", is_flag=True, help="Only changes to credentials, bank details, keys and users.")
+@click.option(
+    "--sensitive", "only_sensitive", is_flag=True, help="Only changes to credentials, bank details, keys and users."
+)
 @click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Number of entries.")
 @click.option("--offset", type=click.IntRange(0), default=0, help="Number of entries to skip.")
-def show_audit_log(
-    state: CliContext,
-    *,
-    actor: str,
-    channel: str | None,
-    text: str,
-    since: str,
-    sensitive: bool,
-    limit: int,
-    offset: int,
-) -> None:
+def show_audit_log(state: CliContext, channel: str | None, **filters: Any) -> None:
     """Show who did what, newest first."""
-    page = state.execute(ListAuditEntries(actor, channel or "", text, since, sensitive, limit, offset))
+    page = state.execute(ListAuditEntries(channel=channel or "", **filters))
     output.exit_if_json(page)
     rows = [
         (output.format_time(entry.at_ms), entry.actor or "-", entry.channel, entry.action, entry.target, entry.outcome)

@@ -69,16 +69,13 @@ def import_statement(
     Transfers with an order's reference are recorded. Other credits are kept for you to review with `coopnode bank
     list`. Importing a transaction again has no effect.
     """
-    from coopnode.common.config import load_config
     from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
     from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
 
     if not all("=" in column for column in columns):
         raise click.BadParameter("Write it like amount=Total or amount=4.", param_hint="--column")
     mapping = dict(column.split("=", 1) for column in columns)
-    layout = CsvLayout(
-        mapping, decimal or "", date_format or "", currency or load_config(state.data_dir.config).currency
-    )
+    layout = CsvLayout(mapping, decimal or "", date_format or "", currency or state.load_config().currency)
     with file.open("rb") as stream:
         data = stream.read(MAX_FILE_BYTES + 1)
     try:
@@ -130,22 +127,12 @@ def list_transactions(state: CliContext, *, status: str, page: int) -> None:
 @click.option("--bic", default="", help="BIC of that account.")
 @click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
 @click.option("--date", default="", help="When the bank should pay, such as 2027-01-15. Default: today.")
-def export_transfers(
-    state: CliContext,
-    file: Path,
-    orders: tuple[str, ...],
-    *,
-    cart: bool,
-    iban: str,
-    bic: str,
-    account_holder: str,
-    date: str,
-) -> None:
+def export_transfers(state: CliContext, file: Path, orders: tuple[str, ...], **fields: str) -> None:
     """Write a pain.001 file that pays your purchases.
 
     Without ORDERS, it pays all that have an amount due and a bank account. An existing file is overwritten.
     """
-    result = state.execute(ExportTransfers(list(orders), cart, account_holder, iban, bic, date))
+    result = state.execute(ExportTransfers(list(orders), **fields))
     file.write_text(result.xml, "utf-8")
     output.exit_if_json(result)
     rows = [(transfer.order, transfer.name, transfer.iban, transfer.amount.text) for transfer in result.transfers]

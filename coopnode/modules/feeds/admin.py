@@ -6,6 +6,7 @@ Manual runs continue in the background, while dry runs are awaited. Credentials 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 from aiohttp import web
 
@@ -13,7 +14,16 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
 from coopnode.common.permissions import Permission
 from coopnode.modules.feeds.models import FeedKind, MissingProductPolicy
-from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, GetFeedWebhook, ListFeeds, PauseFeed, RemoveFeed
+from coopnode.modules.feeds.rpc_schemas import (
+    AcceptFeedChanges,
+    AddFeed,
+    GetFeedLog,
+    GetFeedWebhook,
+    ListFeeds,
+    PauseFeed,
+    RemoveFeed,
+    RunFeed,
+)
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -63,6 +73,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = {"feed": feed, "preview": preview, "webhook": webhook}
         return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
+    async def start_run(operation: RunFeed | AcceptFeedChanges) -> Any:
+        get_scheduler(node).wake(operation.name, FeedTrigger.MANUAL, accept=isinstance(operation, AcceptFeedChanges))
+
     async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:
         """Apply the form's `action` to an inventory feed: preview, run, accept, pause, resume or remove.
 
@@ -70,9 +83,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """
         name, action = request.match_info["name"], form.get("action", "")
         if action == "preview":
-            return await render_feed(request, await get_scheduler(node).run(name, FeedTrigger.MANUAL, dry_run=True))
+            return await render_feed(request, await admin.execute(request, RunFeed(name, dry_run=True)))
         if action in ("run", "accept"):
-            get_scheduler(node).wake(name, FeedTrigger.MANUAL, accept=action == "accept")
+            await admin.execute(request, AcceptFeedChanges(name) if action == "accept" else RunFeed(name), start_run)
             return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
         if action in ("pause", "resume"):
             await admin.execute(request, PauseFeed(name, paused=action == "pause"))

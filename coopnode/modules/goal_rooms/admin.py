@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
@@ -102,29 +102,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_room(request: web.Request) -> web.StreamResponse:
         """Show a goal room and mark it as read."""
-        response = await render_room(request, {}, "")
+        response = await page.render(request)
         await admin.execute(request, MarkRoomSeen(request.match_info["room"]))
         return response
 
-    async def render_room(
-        request: web.Request, form: Form, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
+    async def load_room(request: web.Request, form: Form) -> PageValues:
         room = request.match_info["room"]
         _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            values = forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form)
-            return {**values, "errors": FormErrors.of(error_message)}
+            return forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form)
 
-        return await admin.render_page(request, "goal_room/layout.html", build, status=status)
+        return build
 
     async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
         """Perform the goal room action named by the form field `action`."""
         room = request.match_info["room"]
-        try:
-            result = await node.run_action(lambda tx: forms.perform_form_action(tx, node.context, room, form))
-        except NodeError as error:
-            return await render_room(request, form, translate_message(error), 400)
+        result = await admin.execute(request, forms.parse_action(room, form))
         return forms.redirect_to_result(f"{PATH}/{room}", forms.get_tab(request), result)
 
     async def attach_file(request: web.Request) -> web.StreamResponse:
@@ -134,7 +128,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             name, content = await forms.read_upload(request, admin.get_session_token(request))
             await admin.execute(request, AttachRoomFile(room, name, content))
         except InvalidInputError as error:
-            return await render_room(request, {}, translate_message(error), 400)
+            return await page.render(request, errors=FormErrors.of(error))
         return forms.redirect_to_result(f"{PATH}/{room}", "messages")
 
     async def download_file(request: web.Request) -> web.StreamResponse:
@@ -155,14 +149,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Replace the member's private calendar URL, invalidating the old one."""
         await admin.execute(request, GetCalendarUrl(reset=True))
         return see_other(f"{PATH}#calendar")
-
-    async def remove_room(request: web.Request, _: Form) -> web.StreamResponse:
-        """Delete a goal room that was closed or that the member has left."""
-        try:
-            await admin.execute(request, RemoveRoom(request.match_info["room"]))
-        except NodeError as error:
-            return await render_room(request, {}, translate_message(error), 400)
-        return see_other(PATH, done=REMOVED)
 
     async def publish_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a buyer's testimonial."""
@@ -186,10 +172,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)
-    yield admin.form_route(f"{PATH}/{{room}}", post_action, Permission.PURCHASING_WRITE)
+    page = AdminPage(admin, PATH + "/{room}", "goal_room/layout.html", load_room)
+    yield page.form("", post_action, Permission.PURCHASING_WRITE)
+    yield page.action("/remove", RemoveRoom, REMOVED, to=PATH, refill=False)
     yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, AttachRoomFile)
     yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, GetRoomFile)
-    yield admin.form_route(f"{PATH}/{{room}}/remove", remove_room, RemoveRoom)
 
 
 def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import Any
 from urllib.parse import quote
 
 import msgspec
@@ -15,6 +16,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import files, guest_links, guests, operations, parsing, service, testimonial_operations
@@ -31,6 +33,7 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 from coopnode.modules.goal_rooms.schemas import FormFields
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
+from coopnode.node.registry import get_operation
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
@@ -97,27 +100,28 @@ def list_member_choices(catalog: CatalogReader, *excluded: str) -> Sequence[tupl
     return sorted((choice for choice in choices if choice[0] not in excluded), key=lambda choice: choice[1].casefold())
 
 
-def perform_form_action(
-    tx: Transaction, context: NodeContext, room: str, form: Form, seat: int = MEMBER_SEAT
-) -> object:
-    """Perform the `action` of a submitted goal room form on behalf of the member or a guest."""
+def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT) -> RpcRequest[Any]:
+    """Return the operation for the `action` of a form that the member or a guest has submitted."""
     action, key = form.get("action", ""), form.get("key", "")
     if action == "invite":
         email = form.get("email", "") if seat == MEMBER_SEAT else ""  # Guests must not make this node send email.
         member, guest, role = (form.get(name, "") for name in ("member", "guest", "role"))
-        invitation = InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
-        return operations.invite_participant(tx, context, invitation)
+        return InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
     if action == "write_testimonial":
-        return testimonial_operations.write_testimonial(
-            tx, context, WriteTestimonial(room, key, form.get("text", ""), seat)
-        )
+        return WriteTestimonial(room, key, form.get("text", ""), seat)
     if action == "publish_testimonial" and seat == MEMBER_SEAT:
-        return testimonial_operations.publish_testimonial(tx, context, PublishTestimonial(key))
-    if action == "set_email" and seat != MEMBER_SEAT:
+        return PublishTestimonial(key)
+    return PerformRoomAction(room, action, parse_action_fields(form), seat)
+
+
+def perform_form_action(tx: Transaction, context: NodeContext, room: str, form: Form, seat: int) -> object:
+    """Perform the `action` of a form that a guest has submitted."""
+    if form.get("action") == "set_email":
         row = next(row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(room)) if row.seat == seat)
         guests.set_guest_email(tx, context, row, form.get("email", ""))
         return None
-    return operations.perform_room_action(tx, context, PerformRoomAction(room, action, parse_action_fields(form), seat))
+    request = parse_action(room, form, seat)
+    return get_operation(get_operation_name(type(request))).run(tx, context, request)
 
 
 async def read_upload(request: web.Request, session_token: str | None = None) -> tuple[str, bytes]:

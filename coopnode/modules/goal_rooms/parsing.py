@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from coopnode.catalog import member_names
-from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.errors import InvalidInputError, NotFoundError, parsing_input, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_figure
 from coopnode.core.rpc import parse_date_ms
@@ -142,10 +142,8 @@ def parse_decimal(text: str, unit: str = "") -> str:
     number = text.strip() if unit[:1].isdigit() else text.strip().removesuffix(unit).strip()
     if number[-1:].isalpha() and _SCALED_UNIT.search(unit):  # "2M" in millions: 2 or 2,000,000?
         raise InvalidInputError("The unit is {unit}, so enter the number without k or M.", unit=truncate_input(unit))
-    try:
+    with parsing_input():
         formatted = format(parse_figure(number).normalize() + 0, "f")
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
     if sum(map(str.isdigit, formatted)) > MAX_DIGITS:
         raise InvalidInputError("'{value}' has too many digits.", value=truncate_input(text))
     return formatted

@@ -56,9 +56,7 @@ def set_pickup_route(
 
     It is offered to buyers when it costs less than separate deliveries.
     """
-    from coopnode.common import config
-
-    currency = currency or config.load_config(state.data_dir.config).currency
+    currency = currency or state.load_config().currency
     request = SetPickupRoute(
         name=name,
         fee_minor=parse_price_input(fee, currency),

@@ -13,7 +13,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.modules.shopping.rpc_schemas import (
     MAX_MEMBER_SOLVER_S,
     GetShoppingList,
@@ -237,17 +237,14 @@ def _read_list_file(file: str) -> str:
 
 
 def _parse_budget(state: CliContext, text: str) -> int:
-    from coopnode.common import config
     from coopnode.common.errors import ParseError
     from coopnode.common.money import parse_price
 
-    try:
-        price_minor = parse_price(text, config.load_config(state.data_dir.config).currency)
+    with parsing_input():
+        price_minor = parse_price(text, state.load_config().currency)
         if not price_minor:
             raise ParseError("the budget must be greater than zero: enter an amount or omit --budget")
         return price_minor
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 add_operation(shopping_list, RemoveShoppingList, "Removed '{name}'.", "saturday")

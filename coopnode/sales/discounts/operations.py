@@ -13,7 +13,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import money
-from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.errors import InvalidInputError, NotFoundError, parsing_input, truncate_input
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
@@ -89,12 +89,10 @@ def _parse_amount(request: SetDiscount, default_currency: str) -> DiscountRule:
     if bool(percent) == bool(price):
         raise InvalidInputError("Enter either a percentage or a fixed unit price.")
     currency = request.currency.strip().upper() or default_currency
-    try:
+    with parsing_input():
         if price:
             return {"unit_price_minor": money.parse_price(price, currency), "currency": currency}
         discount_bp, remainder = divmod(money.parse_quantity(percent), 10)
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
     if remainder or not 0 < discount_bp <= discounts.BASIS_POINTS:
         raise InvalidInputError("Enter a percentage above 0 and up to 100, such as 10 or 7.5.")
     return {"discount_bp": discount_bp}

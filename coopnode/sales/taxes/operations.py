@@ -8,7 +8,7 @@ from contextlib import suppress
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common import regions
-from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, parsing_input, truncate_input
 from coopnode.common.money import format_tax_rate, parse_tax_rate
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -26,10 +26,8 @@ _DESTINATION = re.compile(r"([A-Z]{2})(?:-([A-Z0-9]{1,3}))?")
 
 def set_tax_rate(tx: Transaction, context: NodeContext, request: SetTaxRate) -> PublishResult:
     """Add or replace a row of the tax table."""
-    try:
+    with parsing_input("percent"):
         rate = _parse_row(request, parse_tax_rate(request.percent))
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
     own_records.publish_records(tx, context, [(POLICY, rate.key, rate.to_record())])
     return PublishResult(get_publication_status(tx, context))
 

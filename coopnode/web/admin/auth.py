@@ -181,9 +181,14 @@ class AdminAuth:
 
     # Inside the handler of an admin route
 
-    async def execute(self, request: web.Request, operation: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation as the logged-in user. It can end the request as `require` and `require_fresh` do."""
-        return await self.node.execute_as(request[_STATE_KEY].actor, operation)
+    async def execute(
+        self,
+        request: web.Request,
+        operation: RpcRequest[ResultT],
+        run: Callable[[Any], Awaitable[ResultT]] | None = None,
+    ) -> ResultT:
+        """Call `NodeRuntime.execute_as` for the user. It can end the request as `require` and `require_fresh` do."""
+        return await self.node.execute_as(request[_STATE_KEY].actor, operation, run)
 
     def get_user(self, request: web.Request) -> UserRow:
         """Return the logged-in user."""

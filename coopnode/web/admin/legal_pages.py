@@ -12,7 +12,8 @@ from coopnode.sales.legal.operations import DISCLAIMER, MAX_TEXT_BYTES
 from coopnode.sales.legal.rpc_schemas import GetLegalTemplate, ListLegalTexts, SetLegalText
 from coopnode.sales.legal.texts import HEADINGS
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
+from coopnode.web.admin.forms import FormErrors, parse_form
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import SAVED
 
@@ -24,39 +25,34 @@ MAX_FORM_BYTES = 10 * MAX_TEXT_BYTES
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the editor."""
 
-    async def show_editor(request: web.Request) -> web.StreamResponse:
+    async def load(request: web.Request, form: Form) -> PageValues:
         """Show one text in one language or, with `template`, a draft for it."""
-        form = {name: request.query.get(name, "") for name in ("kind", "language")}
-        if "template" in request.query:
-            form["text"] = (await admin.execute(request, GetLegalTemplate(form["kind"], form["language"]))).text
-        return await render(request, form, FormErrors())
-
-    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
+        if not form:
+            form = query = {name: request.query.get(name, "") for name in ("kind", "language")}
+            if "template" in request.query:
+                query["text"] = (await admin.execute(request, GetLegalTemplate(**query))).text
         result = await admin.execute(request, ListLegalTexts())
         texts = {(text.kind, text.language): text.text for text in result.texts}
         kind = form["kind"] if form.get("kind") in HEADINGS else LegalTextKind.IMPRINT
         language = form.get("language", "")[:3].lower() or get_locale()
-        values = {
+        return {
             "headings": HEADINGS,
             "texts": texts,
             "text_languages": list(dict.fromkeys([*LANGUAGES, *(text.language for text in result.texts), language])),
             "form": {"kind": kind, "language": language, "text": form.get("text", texts.get((kind, language), ""))},
-            "errors": errors,
             "disclaimer": DISCLAIMER if "template" in request.query else None,
             "publication": result.publication,
         }
-        return await admin.render_page(
-            request, "admin/legal_pages.html", lambda *_: values, status=400 if errors else 200
-        )
 
     async def save_text(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a legal text, or remove it if it is empty."""
         kind, language, errors = form.get("kind", ""), form.get("language", ""), FormErrors()
         with errors.catch("text"):
-            await admin.execute(request, SetLegalText(kind, language, form.get("text", "")))
+            await admin.execute(request, parse_form(SetLegalText, form))
         if errors:
-            return await render(request, form, errors)
+            return await page.render(request, form, errors)
         return see_other(PATH, done=SAVED, kind=kind, language=language)
 
-    yield admin.page_route(PATH, show_editor, GetLegalTemplate)
+    page = AdminPage(admin, PATH, "admin/legal_pages.html", load)
+    yield page.route(ListLegalTexts)
     yield admin.form_route(PATH, save_text, SetLegalText, max_bytes=MAX_FORM_BYTES)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from coopnode.common import money
-from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
@@ -43,10 +43,8 @@ def parse_event_data(form: Form) -> Json:
     data: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").replace("\r\n", "\n").strip())}
     data |= {name: _parse_int(form[name]) for name in NUMBER_FIELDS if form.get(name)}
     if form.get("amount", "").strip():
-        try:
+        with parsing_input():
             data["amount_minor"] = money.parse_amount(form["amount"], form.get("currency", ""))
-        except ParseError as error:
-            raise InvalidInputError("{reason:sentence}", reason=error) from error
     if "restock" in form:
         data["restock"] = form["restock"] == "yes"
     if form.get("foreign_currency"):

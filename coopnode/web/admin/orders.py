@@ -11,7 +11,6 @@ from aiohttp import web
 from msgspec.structs import replace
 
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
@@ -35,8 +34,8 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.web.admin import lists, order_forms
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.admin.forms import FormErrors, read_integer
+from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ORDER_UPDATED, REMOVED, flash
@@ -68,20 +67,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_order(request: web.Request) -> web.StreamResponse:
         """Show an order and mark it as read. `reply` prefills the message with a saved reply."""
         order, side = request.match_info["order"], _get_side(request)
-        response = await render_order(request, {}, "")
+        response = await page.render(request)
         await admin.execute(request, MarkOrderRead(order, side))
         return response
 
-    async def render_order(
-        request: web.Request, form: Form, error_message: str, status: int = 200
-    ) -> web.StreamResponse:
+    async def load_order(request: web.Request, form: Form) -> PageValues:
         side = form.get("side") or _get_side(request)
         order = await admin.execute(request, GetOrder(request.match_info["order"], side))
         order_forms.require_read_access(admin, request, order.side)
         replies = (await admin.execute(request, ListSavedReplies())).replies
         selected = next((reply.text for reply in replies if reply.name == request.query.get("reply")), "")
         method = order.shipping_method
-        values = {
+        return {
             "order": order,
             "has_customer": order.customer != CustomerDetails(),
             "permitted": {
@@ -91,17 +88,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             },
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
-            "errors": FormErrors.of(error_message),
+            "form": {},
             "is_pickup": (method is not None and method.kind == ShippingKind.PICKUP.value) or bool(order.collector),
         }
-        return await admin.render_page(request, "admin/order.html", lambda *_: values, status=status)
 
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
         """Add the event named by `action` to an order."""
         order = request.match_info["order"]
         side = (await admin.execute(request, GetOrder(order, form.get("side", "")))).side
         try:
-            version = int(form["version"]) if form.get("version", "").isdecimal() else None
+            version = read_integer(form, "version")
             data = order_forms.parse_event_data(form)
             await admin.execute(
                 request, SubmitOrderAction(order, form.get("action", ""), data, side, version, "keep_price" in form)
@@ -109,27 +105,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
                 return see_other(f"{PATH}/{order}/new-invoice")
-            return await render_order(
-                request, form, order_descriptions.describe_action_error(error.code) or translate_message(error), 400
-            )
+            errors = FormErrors.of(order_descriptions.describe_action_error(error.code) or error)
+            return await page.render(request, form, errors)
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done=ORDER_UPDATED)
-
-    async def refund_card_payment(request: web.Request, form: Form) -> web.StreamResponse:
-        """Have Stripe pay an amount back to the buyer."""
-        order = request.match_info["order"]
-        try:
-            version = int(form["version"]) if form.get("version", "").isdecimal() else None
-            amount_minor = order_forms.parse_event_data(form).get("amount_minor")
-            await admin.execute(request, RefundCardPayment(order, amount_minor, version))
-        except NodeError as error:
-            return await render_order(request, form, translate_message(error), 400)
-        return see_other(f"{PATH}/{order}", side=OrderSide.SELLER.value, done=_REFUND_REQUESTED)
-
-    async def erase_customer_data(request: web.Request, _: Form) -> web.StreamResponse:
-        """Erase the buyer's personal data."""
-        order = request.match_info["order"]
-        await admin.execute(request, EraseCustomerData(order))
-        return see_other(f"{PATH}/{order}", done=flash("erased", "The name and address have been erased."))
 
     async def show_pick_list(request: web.Request) -> web.StreamResponse:
         """Show the outstanding quantities of all accepted orders, by product."""
@@ -184,8 +162,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield replies.button("/remove", RemoveSavedReply, REMOVED)
     yield admin.page_route(f"{PATH}/{{order}}", show_order, GetOrder)
     yield admin.form_route(f"{PATH}/{{order}}", post_order_event, Permission.ORDERS_READ)
-    yield admin.form_route(f"{PATH}/{{order}}/refund", refund_card_payment, RefundCardPayment)
-    yield admin.form_route(f"{PATH}/{{order}}/erase", erase_customer_data, EraseCustomerData)
+    page = AdminPage(admin, PATH + "/{order}", "admin/order.html", load_order)
+    yield page.action("/refund", RefundCardPayment, _REFUND_REQUESTED, _parse_refund, to=PATH + "/{order}?side=seller")
+    erased = flash("erased", "The name and address have been erased.")
+    yield operation_route(admin, f"{page.path}/erase", EraseCustomerData, page.path, erased, _parse_erasure)
+
+
+def _parse_refund(form: Form) -> RefundCardPayment:
+    amount_minor = order_forms.parse_event_data(form).get("amount_minor")
+    return RefundCardPayment(form["order"], amount_minor, read_integer(form, "version"))
+
+
+def _parse_erasure(form: Form) -> EraseCustomerData:
+    return EraseCustomerData(form["order"])  # only the terminal can force it
 
 
 def _get_side(request: web.Request) -> str:

@@ -14,7 +14,6 @@ from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
-from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
@@ -58,14 +57,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
 
 
-async def update_profile_name(node: NodeRuntime, name: str) -> None:
+async def update_profile_name(admin: AdminAuth, request: web.Request, name: str) -> None:
     """Copy a new shop name to the published profile, which orders and proofs quote. Raises NodeError."""
-    profile = msgspec.to_builtins(await node.execute(GetProfile()))
+    profile = msgspec.to_builtins(await admin.execute(request, GetProfile()))
     fields = {field: value for field, value in profile.items() if value}
     if fields.get("name") != name:
         if fields.get("opening_hours"):
             fields["opening_hours"] = opening_hours.format_opening_hours(fields["opening_hours"])
-        await node.execute(SetProfile(msgspec.convert(fields | {"name": name}, ProfileInput)))
+        await admin.execute(request, SetProfile(msgspec.convert(fields | {"name": name}, ProfileInput)))
 
 
 def _to_form_values(profile: Json) -> Json:

@@ -20,6 +20,7 @@ from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
 from coopnode.node.https.manager import check_acme_installed
 from coopnode.node.notifications.scheduler import send_test_notification
+from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.settings import TRIAL_MINUTES
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -73,7 +74,8 @@ class SettingsPage:
                 old_name = settings.load_saved().name
                 settings.save(values)
                 if (new_name := settings.load_saved().name) != old_name:
-                    await update_profile_name(self.admin.node, new_name)
+                    await update_profile_name(self.admin, request, new_name)
+                    await self.admin.record_action(request, "settings.save", self.path)  # beside the profile's entry
         if errors:
             return await self.render(request, form, errors, terms_url=terms_url)
         return see_other(self.path, done=_SETTINGS_SAVED)
@@ -182,7 +184,7 @@ def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]
             file, headers={hdrs.CONTENT_TYPE: "application/octet-stream", hdrs.CONTENT_DISPOSITION: disposition}
         )
 
-    yield admin.form_route(f"{path}/create", back_up, Permission.SECURITY_WRITE, fresh=True)
+    yield admin.form_route(f"{path}/create", back_up, SnapshotDatabase)
     yield admin.form_route(f"{path}/download", download_backup, Permission.SECURITY_WRITE, fresh=True)
 
 

@@ -117,7 +117,7 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         "tags": [endpoint.openapi_path.split("/")[1]],
     }
     path_params = [
-        {"name": name, "in": "path", "required": True, "schema": _build_schema(PATH_PARAMS[name])}
+        {"name": name, "in": "path", "required": True, "schema": _build_schema(PATH_PARAMS.get(name, str))}
         for name in endpoint.path_params
     ]
     spec["parameters"] = [*path_params, *_build_query_params(endpoint)]

@@ -84,6 +84,8 @@ async def parse_json_body(request: web.Request, request_type: type[RequestT]) ->
 
 def _describe_constraint(name: str, field: dict[str, Any]) -> Message:
     """Return an error message that states a field's valid values."""
+    if not ({"enum", "pattern", "maxLength"} & field.keys() or {"minimum", "maximum"} <= field.keys()):
+        return Message("'{name}' has an invalid format. Expected: {expected}", name=name, expected=field.get("type"))
     if field.get("type") == "integer":
         minimum, maximum = field["minimum"], field["maximum"]
         return Message(

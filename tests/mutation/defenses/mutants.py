@@ -27,6 +27,19 @@ def _in_file(path: str, *rows: tuple[str, ...]) -> list[DefenseMutant]:
 
 DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
+        "coopnode/accounts/actors.py",
+        (
+            "*request.list_permissions(), ",
+            "",
+            "unit/web/admin/test_access_control.py::test_fulfillment_changes_quantities_but_no_price",
+        ),
+        (
+            "fresh=is_sensitive",
+            "fresh=False",
+            "unit/web/admin/test_users.py::test_stolen_session_cannot_change_credentials_or_bank_details",
+        ),
+    ),
+    *_in_file(
         "coopnode/node/liveness/evidence.py",
         (
             "None if calls is None or calls.start_ms is None else max(",
@@ -1206,18 +1219,19 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/admin/auth.py",
         (
-            "        if not self.can(request, permission):",
-            "        if False:",
+            "request[_STATE_KEY].actor.require(permission)",
+            "pass",
             "unit/web/admin/test_access_control.py::test_every_admin_route_admits_only_its_roles",
         ),
         (
-            "removed.\n            request[_STATE_KEY] = _AdminRequest(await self.require_login(request))",
-            "removed.\n            request[_STATE_KEY] = _AdminRequest(current)",
+            "removed.\n"
+            "            request[_STATE_KEY] = self._create_state(request, await self.require_login(request))",
+            "removed.\n            request[_STATE_KEY] = self._create_state(request, current)",
             "unit/web/admin/test_users.py::test_user_removed_during_a_request_cannot_finish_it",
         ),
         (
-            "            raise _StaleAuthenticationError\n",
-            "            pass\n",
+            "state.actor.require(fresh=True)",
+            "pass",
             "unit/web/admin/test_users.py::test_stolen_session_cannot_change_credentials_or_bank_details",
         ),
         (
@@ -1470,7 +1484,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/api/admin/server.py",
         (
-            "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, now_ms)",
+            "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())",
             "    token = tx.api_tokens.list_all()[0]",
             "unit/integrations/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
         ),
@@ -1481,10 +1495,10 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/admin/integrations.py",
+        "coopnode/integrations/rpc_schemas.py",
         (
-            "add_token, _PERMISSION, fresh=True)",
-            "add_token, _PERMISSION)",
+            'sensitive_action = Message("Created an API token")',
+            "sensitive_action = None",
             "unit/web/admin/test_integrations.py::test_secrets_need_fresh_authentication",
         ),
     ),

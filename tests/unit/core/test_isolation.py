@@ -24,7 +24,7 @@ from coopnode.p2p.sync import deltas
 from coopnode.protocol.governance import actions
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.orders import handlers, treasury_reporting
-from coopnode.storage import StorageUnavailableError
+from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.orders import OrderTable
 from tests.support.members import InMemoryCoop, sign_contact
 from tests.support.network import run_cluster, wait_until
@@ -190,3 +190,24 @@ async def test_failing_download_is_reported_until_it_succeeds(tmp_path: Path) ->
         await bert.add_listing("oat", "Oats")
         await wait_until(lambda: anna.get_roots() == bert.get_roots())
         assert get_failures(anna.context) == set()
+
+
+def test_follow_up_work_is_undone_with_its_savepoint_or_transaction(net: InMemoryCoop) -> None:
+    context = net["anna"].context
+
+    def collect(tx: Transaction, number: int, *, fails: bool) -> None:
+        tx.post_commit.recovery_requests.append((b"", number))
+        if fails:
+            raise RuntimeError
+
+    def collect_in_parts(tx: Transaction) -> None:
+        with isolation.isolate(tx):
+            collect(tx, 1, fails=False)
+        with isolation.isolate(tx):
+            with isolation.isolate(tx):
+                collect(tx, 2, fails=False)
+            collect(tx, 3, fails=True)
+
+    with pytest.raises(RuntimeError):
+        context.commit(collect, 0, fails=True)
+    assert context.commit(collect_in_parts)[1].recovery_requests == [(b"", 1)]

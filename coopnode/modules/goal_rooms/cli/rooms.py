@@ -226,10 +226,9 @@ def _print_guests(response: HostedGuestList) -> None:
 
 def _print_link(state: CliContext, access_token: str) -> None:
     """Print the link with which a guest enters a goal room, using the node's public URL if it has one."""
-    from coopnode.common import config as config_module
     from coopnode.common.data_dir import read_runtime_info
 
-    config, runtime_info = config_module.load_config(state.data_dir.config), read_runtime_info(state.data_dir)
+    config, runtime_info = state.load_config(), read_runtime_info(state.data_dir)
     local_url = (
         runtime_info.url if runtime_info is not None else f"http://{config.host}:{config.port}" if config.port else ""
     )

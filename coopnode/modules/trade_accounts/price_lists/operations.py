@@ -7,7 +7,13 @@ from collections.abc import Iterable, Sequence
 from hashlib import sha256
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError, truncate_input
+from coopnode.common.errors import (
+    InvalidInputError,
+    NodeError,
+    NotFoundError,
+    parsing_input,
+    truncate_input,
+)
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
@@ -68,10 +74,8 @@ def set_customers(tx: Transaction, context: NodeContext, request: SetPriceListCu
 def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -> PriceListView:
     """Add or replace one line. Raises NotFoundError or InvalidInputError."""
     row = _require_list(tx, context, request.name)
-    try:
+    with parsing_input("cells"):
         added = files.PriceLineParser(row.currency, None).parse(request.cells)
-    except ParseError as error:
-        raise InvalidInputError("{reason:sentence}", reason=error) from error
     lines = {files.get_line_key(line): line for line in (*tx.table(PriceListTable).list_lines(row.list_id), added)}
     return _send_list(
         tx, context, _save_lines(tx, context, row.name, row.currency, row.tax_included, [*lines.values()])

@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from functools import cache
 from typing import Any
 
+import msgspec
+
+from coopnode.common.features import list_manifests
 from coopnode.common.permissions import Permission
+from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
 from coopnode.common.schemas import ApiRequest, ApiResponse, EmptyRequest
 from coopnode.integrations import schemas
 from coopnode.integrations.schemas import AdminOrder, AdminProduct
@@ -24,6 +30,8 @@ class AdminEndpoint(ApiEndpoint[ResponseT]):
     verb: str
     scopes: tuple[Permission, ...]
     """The token needs all of them."""
+    request_type: type[RpcRequest[Any]] | None = None
+    """The operation that it is derived from. Other endpoints have a handler."""
 
     @property
     def method(self) -> str:
@@ -63,6 +71,33 @@ def _declare(
         verb=verb,
         scopes=tuple(scopes),
     )
+
+
+@cache
+def derive_endpoint(request_type: type[RpcRequest[Any]]) -> AdminEndpoint[Any]:
+    """Return the endpoint that a request declares as `http`. Its fields outside the path are the query or the body."""
+    if request_type.sensitive_action is not None:
+        raise TypeError(f"{request_type.__name__} needs fresh authentication, which an API token cannot give.")
+    fields = [
+        (field.name, field.type, msgspec.field(default=field.default, default_factory=field.default_factory))  # type: ignore[call-overload]
+        for field in msgspec.structs.fields(request_type)
+        if f"{{{field.name}}}" not in request_type.http
+    ]
+    input_type: Any = (
+        msgspec.defstruct(request_type.__name__, fields, bases=(ApiRequest,), kw_only=True) if fields else None
+    )
+    name, summary = get_operation_name(request_type).replace(".", "_"), str(request_type.__doc__).partition("\n")[0]
+    endpoint = _declare(
+        name, request_type.http, request_type.permission, summary, get_result_type(request_type), input_type
+    )
+    return replace(endpoint, request_type=request_type)
+
+
+def _iter_derived_endpoints() -> Iterator[AdminEndpoint[Any]]:
+    for file in (manifest.import_file(name) for manifest in list_manifests() for name in manifest.admin_api):
+        for value in vars(file).values():
+            if isinstance(value, type) and issubclass(value, RpcRequest) and value.http:
+                yield derive_endpoint(value)
 
 
 # fmt: off
@@ -176,6 +211,7 @@ DOWNLOAD_INVOICE: AdminEndpoint[ApiResponse] = _declare(
 )
 # fmt: on
 
-ADMIN_ENDPOINTS: tuple[AdminEndpoint[Any], ...] = tuple(
-    endpoint for endpoint in list(globals().values()) if isinstance(endpoint, AdminEndpoint)
+ADMIN_ENDPOINTS: tuple[AdminEndpoint[Any], ...] = (
+    *(endpoint for endpoint in list(globals().values()) if isinstance(endpoint, AdminEndpoint)),
+    *_iter_derived_endpoints(),
 )

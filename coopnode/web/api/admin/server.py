@@ -20,6 +20,7 @@ from coopnode.accounts.actors import Actor
 from coopnode.accounts.rpc_schemas import AuditChannel
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import ApiRequest
 from coopnode.core.context import NodeContext
 from coopnode.integrations import idempotency, tokens
@@ -114,8 +115,14 @@ def _authorize(tx: Transaction, context: NodeContext, request: _ParsedRequest) -
     return ApiCall(tx, context, actor, request.path)
 
 
+def _handle(call: ApiCall, request: _ParsedRequest) -> object:
+    if request_type := request.endpoint.request_type:
+        return call.execute(parse_request(request_type, {**msgspec.structs.asdict(request.params), **request.path}))
+    return HANDLERS[request.endpoint](call, request.params)
+
+
 def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
-    result = HANDLERS[request.endpoint](_authorize(tx, context, request), request.params)
+    result = _handle(_authorize(tx, context, request), request)
     if isinstance(result, OrderDocumentFile):
         headers = {"Content-Disposition": f'attachment; filename="{result.filename}"'}
         return web.Response(body=result.content, content_type=result.media_type, headers=headers)
@@ -127,7 +134,7 @@ def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> we
     if fingerprint and (previous := idempotency.find_previous(tx, fingerprint, now_ms)):
         body = previous.response or msgspec.json.encode(handlers.get_order(call))
         return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"})
-    result = HANDLERS[request.endpoint](call, request.params)
+    result = _handle(call, request)
     body = msgspec.json.encode(result)
     if fingerprint:
         stored = None if isinstance(result, AdminOrder) else body  # a copy would outlive the customer's erasure
