@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -122,12 +123,16 @@ def list_transactions(state: CliContext, *, status: str, page: int) -> None:
 @add_command(bank, "pay", "transfers.xml", "transfers.xml 2027-00012 --cart")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("orders", nargs=-1)
-@click.option("--cart", is_flag=True, help="Include the orders that were checked out together with these.")
+@click.option(
+    "--cart", "whole_cart", is_flag=True, help="Include the orders that were checked out together with these."
+)
 @click.option("--iban", default="", help="The account to pay from. Default: the one in your invoice settings.")
 @click.option("--bic", default="", help="BIC of that account.")
 @click.option("--account-holder", default="", help="Holder of that account. Default: your business name.")
-@click.option("--date", default="", help="When the bank should pay, such as 2027-01-15. Default: today.")
-def export_transfers(state: CliContext, file: Path, orders: tuple[str, ...], **fields: str) -> None:
+@click.option(
+    "--date", "execution_date", default="", help="When the bank should pay, such as 2027-01-15. Default: today."
+)
+def export_transfers(state: CliContext, file: Path, orders: tuple[str, ...], **fields: Any) -> None:
     """Write a pain.001 file that pays your purchases.
 
     Without ORDERS, it pays all that have an amount due and a bank account. An existing file is overwritten.

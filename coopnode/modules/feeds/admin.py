@@ -58,7 +58,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
         # The browser may be remote, so it must not gain access to this machine's files or local network.
         await admin.execute(
-            request, AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+            request,
+            AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False),
+            node.transact,
         )
         get_scheduler(node).wake(name, FeedTrigger.MANUAL)
         return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
@@ -83,7 +85,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """
         name, action = request.match_info["name"], form.get("action", "")
         if action == "preview":
-            return await render_feed(request, await admin.execute(request, RunFeed(name, dry_run=True)))
+            preview = await admin.execute(request, RunFeed(name, dry_run=True))
+            return await render_feed(request, preview)
         if action in ("run", "accept"):
             await admin.execute(request, AcceptFeedChanges(name) if action == "accept" else RunFeed(name), start_run)
             return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)

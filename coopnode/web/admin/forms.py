@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from msgspec import Struct
 
-from coopnode.common.errors import InvalidInputError, NodeError, ParseError, TranslatableError
+from coopnode.common.errors import InvalidInputError, NodeError, ParseError, TranslatableError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import iter_input_fields
 
@@ -84,5 +84,6 @@ def read_integer(form: Mapping[str, str], name: str) -> int | None:
 def _parse_integer(name: str, text: str) -> int:
     # Only an amount of money, such as the balance that a page showed, can be negative or large.
     if not re.fullmatch("-?[0-9]{1,16}" if name.endswith("_minor") else "[0-9]{1,9}", text):
-        raise InvalidInputError("Enter a whole number, such as 6.").for_field(name)
+        error = InvalidInputError("'{text}' is not valid. Enter it as a whole number.", text=truncate_input(text))
+        raise error.for_field(name)
     return int(text)
