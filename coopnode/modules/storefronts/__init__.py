@@ -22,7 +22,7 @@ MODULE = Module(
         )
     },
     messages={"commissions": ["commission"], "licenses": ["license"]},
-    admin_routes={"admin": ["/admin/storefront", "/admin/storefronts"]},
+    admin_routes={"admin": ["/admin/storefront"]},
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],
     providers={

@@ -6,10 +6,10 @@ from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.modules.storefronts import commissions
+from coopnode.modules.storefronts import commissions, licenses
+from coopnode.modules.storefronts.rpc_schemas import ListLicenses
 from coopnode.modules.storefronts.tables import StorefrontTable
 from coopnode.protocol.catalog.records import STOREFRONT
-from coopnode.protocol.orders.commissions import LICENSE
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.hooks import LocalOrder
@@ -35,7 +35,8 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the storefronts and licenses through which commissions can arise, and the unsettled commissions."""
     obligations = []
-    if count := sum(len(own_records.get_own_records(tx, context, name)) for name in (STOREFRONT, LICENSE)):
+    granted = licenses.list_licenses(tx, context, ListLicenses()).licenses
+    if count := len(granted) + len(own_records.get_own_records(tx, context, STOREFRONT)):
         obligations.append(Message("Published storefronts and licenses: {count}", count=count))
     rows = tx.table(StorefrontTable).list_commissions()
     if count := sum(row.paid_minor != row.amount_minor and not (row.is_due and row.on_statement) for row in rows):

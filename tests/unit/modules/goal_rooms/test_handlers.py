@@ -17,11 +17,13 @@ from coopnode.modules.goal_rooms import service as room_service
 from coopnode.modules.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.modules.goal_rooms.service import DecodedRoomEntry
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
+from coopnode.node.doctor.signature_checks import iter_corrupt_rows
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.goal_rooms import changes, entry
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
+from coopnode.storage.salvage import schedule_reprocessing
 from coopnode.storage.tables.messages import MAX_INT64
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_guest_room
@@ -541,3 +543,23 @@ def test_nonexistent_parents_do_not_starve_real_missing_entries(
     )
     room_env.converge(88)
     assert get_chat(room_env, "bakery", room) == ["At last", "Seen"]
+
+
+def test_doctor_finds_corrupt_entries_and_rebuilds_lost_state(room_env: RoomEnvironment) -> None:
+    room, database = room_env.open_room("bakery", "solar"), room_env.net["solar"].context.database
+    room_env.perform("bakery", room, "comment", {"text": "Welcome"})
+
+    def list_corrupt_tables(tx: Transaction) -> set[str]:
+        return {table for table, _ in iter_corrupt_rows(tx, None, lambda: False)}
+
+    def damage(sql: str) -> None:
+        database.write(lambda tx: tx.connection.execute(sql).rowcount)
+
+    for table in ("rooms", "room_seats", "module_states"):
+        damage(f"DELETE FROM {table}")
+    database.write(schedule_reprocessing, 0)
+    room_env.post.run_maintenance()
+    assert database.read(lambda tx: [row.title for row in tx.table(GoalRoomTable).list_summaries()]) == ["Energy"]
+    assert database.read(list_corrupt_tables) == set()
+    damage("UPDATE room_entries SET payload = data WHERE payload IS NOT NULL")
+    assert database.read(list_corrupt_tables) == {"room_entries"}
