@@ -143,7 +143,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def download_calendar(request: web.Request) -> web.StreamResponse:
         """Download a goal room's due dates as iCalendar."""
         text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
-        return download_response(text, "plan.ics", calendar.MEDIA_TYPE)
+        return download_response(text, "plan.ics", "text/calendar")
 
     async def reset_calendar_url(request: web.Request, _: Form) -> web.StreamResponse:
         """Replace the member's private calendar URL, invalidating the old one."""

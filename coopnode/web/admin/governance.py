@@ -49,6 +49,7 @@ from coopnode.web.admin.procedure import list_other_voters
 from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import PROPOSED, flash
+from coopnode.web.rendering.headers import download_response
 
 ABSTAIN = "abstain"
 _COMMENTED = flash("commented", "Published to all members.")
@@ -94,8 +95,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Download a secret poll as a Belenios archive."""
         await fetch_export_records(admin.node, admin.node.forwarder, request.match_info["id"])
         export = await admin.execute(request, ExportSecretPoll(request.match_info["id"]))
-        headers = {"Content-Disposition": f'attachment; filename="{export.file_name}"'}
-        return web.Response(body=export.archive, content_type="application/x-tar", headers=headers)
+        return download_response(export.archive, export.file_name, "application/x-tar")
 
     async def post_comment(request: web.Request, form: Form) -> web.StreamResponse:
         """Comment on a proposal."""

@@ -18,6 +18,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.shutdown import SHUTDOWN_KEY
 
 PATH = "/admin/successor"
@@ -70,8 +71,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Download one of the predecessor's records."""
         path = request.query.get("path", "")
         record = await admin.execute(request, GetPredecessorFile(path))
-        disposition = f'attachment; filename="{path.replace("/", "-")}"'
-        return web.Response(body=record.data, headers={"Content-Disposition": disposition})
+        return download_response(record.data, path.replace("/", "-"), "application/octet-stream")
 
     page = AdminPage(admin, PATH, "admin/successor.html", load)
     yield page.route(Permission.GOVERNANCE_READ)

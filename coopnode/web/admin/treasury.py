@@ -28,6 +28,7 @@ from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
+from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/treasury"
 _JOURNAL_ENTRY_RECORDED = flash("journal_entry_recorded", "Entry recorded. It is visible to all members.")
@@ -78,8 +79,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             request, ExportJournal(format=export_format, period=request.query.get("period", ""))
         )
         content_type = "text/csv" if export_format == "csv" else "text/plain"
-        disposition = f'attachment; filename="treasury.{FILE_EXTENSIONS[export_format]}"'
-        return web.Response(text=result.text, content_type=content_type, headers={"Content-Disposition": disposition})
+        return download_response(result.text, f"treasury.{FILE_EXTENSIONS[export_format]}", content_type)
 
     page = AdminPage(admin, PATH, "admin/treasury.html", load)
     yield page.route(GetTreasuryReport)

@@ -19,6 +19,7 @@ from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
+from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/treasury/statement"
 CSV = "csv"
@@ -33,8 +34,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         period, member = (form or request.query).get("period", ""), request.query.get("member", "")
         if request.query.get("format") == CSV:
             result = await admin.execute(request, ExportStatements(period))
-            headers = {"Content-Disposition": 'attachment; filename="statements.csv"'}
-            return web.Response(text=result.text, content_type="text/csv", headers=headers)
+            return download_response(result.text, "statements.csv", "text/csv")
         statement = await admin.execute(request, GetStatement(period=period, member=member))
         return {
             **asdict(statement),

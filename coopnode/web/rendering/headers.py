@@ -27,7 +27,9 @@ def get_request_language(request: web.Request) -> str:
     return chosen or i18n.negotiate_locale(request.headers.get("Accept-Language", ""))
 
 
-def download_response(text: str, name: str, media_type: str) -> web.Response:
-    """Return text as a file download."""
-    headers = {"Content-Type": media_type, "Content-Disposition": f'attachment; filename="{name}"'}
-    return web.Response(body=text.encode(), headers=headers | {"Cache-Control": "no-store"})
+def download_response(content: str | bytes, name: str, media_type: str) -> web.Response:
+    """Return a download that is never cached. Text is sent as UTF-8. The file's *name* must not contain quotes."""
+    headers = {"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"}
+    if isinstance(content, str):
+        return web.Response(text=content, content_type=media_type, headers=headers)
+    return web.Response(body=content, content_type=media_type, headers=headers)

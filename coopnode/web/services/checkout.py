@@ -31,6 +31,7 @@ from coopnode.sales.schemas import (
     TransferFileRequest,
 )
 from coopnode.storage import Transaction
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.services.guest_quota import GuestQuota
 
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
@@ -198,5 +199,4 @@ async def respond_with_transfer_file(
             MessageBox(tx, node.context), thread_ids, debtor, account.execution_date
         ).xml
 
-    headers = {"Content-Disposition": 'attachment; filename="transfers.xml"', "Cache-Control": "no-store"}
-    return web.Response(text=await node.read(build), content_type=pain.MEDIA_TYPE, headers=headers)
+    return download_response(await node.read(build), "transfers.xml", pain.MEDIA_TYPE)

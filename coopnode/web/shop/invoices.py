@@ -22,6 +22,7 @@ from coopnode.sales.invoices.models import DocumentKind, Invoice
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.rendering.templates import render_page
 
 ThreadFinder = Callable[[Transaction], bytes]
@@ -73,8 +74,7 @@ async def render_document(
 
     if "format" in request.query:
         file = await node.read(load_file)
-        headers = {"Content-Disposition": f'attachment; filename="{file.filename}"'}
-        response = web.Response(body=file.content, content_type=file.media_type, headers=headers)
+        response = download_response(file.content, file.filename, file.media_type)
     else:
         response = await render_page(node, cache, request, "order_document.html", build_context)
     response.headers["Cache-Control"] = "no-store"

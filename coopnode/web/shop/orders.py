@@ -40,6 +40,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.frames import get_referral
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.rendering.templates import get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
@@ -218,9 +219,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 tx, membership, checkout.get_checkout_order(tx, access_token, order).thread_id
             )
 
-        headers = {"Content-Disposition": f'attachment; filename="order-{order[:8]}.coopnode"'}
         return mark_no_store(
-            web.Response(body=await node.read(build), content_type="application/octet-stream", headers=headers)
+            download_response(await node.read(build), f"order-{order[:8]}.coopnode", "application/octet-stream")
         )
 
     async def show_verify_form(request: web.Request) -> web.Response:

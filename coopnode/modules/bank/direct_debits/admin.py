@@ -25,6 +25,7 @@ from coopnode.web.admin.forms import parse_form, read_integer
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
+from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/treasury/direct-debit"
 _DIRECT_DEBIT_GRANT = flash("direct_debit_grant", "Your mandate has been sent to the treasurer.")
@@ -59,8 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def download_file(request: web.Request) -> web.StreamResponse:
         """Download the direct debit file with the given `id`."""
         file = await admin.execute(request, GetDirectDebitFile(request.query.get("id", "")))
-        headers = {"Content-Disposition": f'attachment; filename="direct-debits-{file.file_id}.xml"'}
-        return web.Response(text=file.xml, content_type=MEDIA_TYPE, headers=headers)
+        return download_response(file.xml, f"direct-debits-{file.file_id}.xml", MEDIA_TYPE)
 
     page = AdminPage(admin, PATH, "admin/direct_debits.html", load)
     yield page.route(GetMandate)

@@ -102,9 +102,3 @@ def parse_limit(form: Form, name: str, access: CompanyAccess) -> int | None:
     """Return an amount in the company's currency, or None if the field is empty. Raises InvalidInputError."""
     text = form.get(name, "").strip()
     return parse_price_input(text, access.company.currency) if text else None
-
-
-def respond_with_file(content: bytes, filename: str, media_type: str) -> web.Response:
-    """Return a download that is never cached."""
-    headers = {"Content-Disposition": f'attachment; filename="{filename}"', "Cache-Control": "no-store"}
-    return web.Response(body=content, content_type=media_type, headers=headers)

@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import purchases, spend, users
 from coopnode.modules.companies.account_pages import settings_pages
-from coopnode.modules.companies.account_pages.frame import CompanyPage, respond_with_file
+from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.purchases import ORDERS_PATH
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
@@ -27,6 +27,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import BuyerAuth
 
 PAGE_SIZE, MAX_PAGE = 20, 10_000
@@ -133,7 +134,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             mailbox = MessageBox(tx, context)
             return spend.build_invoice_zip(mailbox, spend.list_orders(mailbox, CatalogReader(tx, context), [purchase]))
 
-        return respond_with_file(await node.read(build_zip), "invoices.zip", "application/zip")
+        return download_response(await node.read(build_zip), "invoices.zip", "application/zip")
 
     page = CompanyPage(auth, ORDERS_PATH + "/{number:[0-9]{1,9}}", "order", build)
     yield from (
@@ -173,7 +174,7 @@ def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             return spend.build_csv(mailbox, orders).encode() if is_csv else spend.build_invoice_zip(mailbox, orders)
 
         name, media_type = ("spend.csv", "text/csv") if is_csv else ("invoices.zip", "application/zip")
-        return respond_with_file(await node.read(build_file), name, media_type)
+        return download_response(await node.read(build_file), name, media_type)
 
     yield CompanyPage(auth, f"{COMPANY_PATH}/spend", "spend", build, _SPEND_ROLES).route
     yield auth.page_route(f"{COMPANY_PATH}/spend.csv", download)

@@ -11,10 +11,11 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.companies import users
-from coopnode.modules.companies.account_pages.frame import CompanyPage, respond_with_file
+from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.modules.trade_accounts.price_lists import contracts, operations
 from coopnode.storage import Transaction
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import BuyerAuth
 
 PATH = f"{COMPANY_PATH}/prices"
@@ -35,7 +36,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             customer_id = users.require_access(tx, session.user.user_id).company.customer_id
             return operations.export_customer_list(tx, context, customer_id, seller, name).csv
 
-        return respond_with_file((await auth.node.read(export)).encode(), "price-list.csv", "text/csv")
+        return download_response((await auth.node.read(export)).encode(), "price-list.csv", "text/csv")
 
     yield CompanyPage(auth, PATH, "prices", build).route
     yield auth.page_route(f"{PATH}.csv", download)

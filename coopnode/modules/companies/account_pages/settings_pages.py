@@ -14,7 +14,7 @@ from coopnode.common.money import format_amount
 from coopnode.common.regions import list_countries, parse_currency
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import registration, transfer, users
-from coopnode.modules.companies.account_pages.frame import CompanyPage, parse_limit, respond_with_file
+from coopnode.modules.companies.account_pages.frame import CompanyPage, parse_limit
 from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
@@ -23,6 +23,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     MAX_BODY_BYTES,
     read_posted_form,
@@ -169,7 +170,7 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             )
             file = await asyncio.to_thread(transfer.encrypt_archive, node.context.env, data, form.get("passphrase", ""))
         await node.write(transfer.report_export, node.context, user_id)
-        return respond_with_file(file, "company.coopnode", "application/octet-stream")
+        return download_response(file, "company.coopnode", "application/octet-stream")
 
     async def replace_key(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Revoke all earlier exports."""

@@ -34,6 +34,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.rendering.maps import MapMarker
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
@@ -171,10 +172,10 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
         planned = await compute_plans(request, form, trip_form)
-        return _download_response(
+        return download_response(
             trip_export.export_gpx(planned.plans[trip_form.mode], planned.options.start, planned.options.end),
-            "application/gpx+xml",
             "shopping.gpx",
+            "application/gpx+xml",
         )
 
     async def download_calendar(request: web.Request) -> web.Response:
@@ -182,10 +183,10 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         form = await read_multi_form(request)
         trip_form = TripForm.from_form(form)
         planned = await compute_plans(request, form, trip_form)
-        return _download_response(
+        return download_response(
             trip_export.export_icalendar(planned.plans[trip_form.mode], node.context.env.now_ms()),
-            "text/calendar",
             "shopping.ics",
+            "text/calendar",
         )
 
     async def compute_plans(request: web.Request, form: MultiForm, trip_form: TripForm) -> _PlannedTrips:
@@ -237,8 +238,3 @@ def _build_markers(plan: ShoppingTrip, trip: TripOptions) -> list[MapMarker]:
         (_("End point"), "", trip.end),
     ]
     return [MapMarker(name, path, place.lat_e7, place.lon_e7) for name, path, place in points if place and plan.visits]
-
-
-def _download_response(text: str, content_type: str, name: str) -> web.Response:
-    headers = {"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"}
-    return web.Response(text=text, content_type=content_type, headers=headers)

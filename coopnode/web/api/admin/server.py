@@ -36,6 +36,7 @@ from coopnode.web.api.endpoints import JSON
 from coopnode.web.api.routing import Handler, parse_json_body, parse_query
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.services.container import WebServices
 
 LAST_USED_INTERVAL_MS = 60_000
@@ -124,8 +125,7 @@ def _handle(call: ApiCall, request: _ParsedRequest) -> object:
 def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
     result = _handle(_authorize(tx, context, request), request)
     if isinstance(result, OrderDocumentFile):
-        headers = {"Content-Disposition": f'attachment; filename="{result.filename}"'}
-        return web.Response(body=result.content, content_type=result.media_type, headers=headers)
+        return download_response(result.content, result.filename, result.media_type)
     return web.Response(body=msgspec.json.encode(result), content_type=JSON)
 
 

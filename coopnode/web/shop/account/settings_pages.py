@@ -22,6 +22,7 @@ from coopnode.web.admin.account import describe_user_agent
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 
 PATH = f"{ACCOUNT_PATH}/settings"
@@ -98,9 +99,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     async def export_account(_request: web.Request, session: BuyerSession) -> web.Response:
         """Download the buyer's data as JSON."""
         export = await node.read(personal_data.export_account, node.context, session.user)
-        headers = {"Content-Disposition": 'attachment; filename="account.json"', "Cache-Control": "no-store"}
         body = msgspec.json.format(msgspec.json.encode(export))
-        return web.Response(body=body, content_type="application/json", headers=headers)
+        return download_response(body, "account.json", "application/json")
 
     async def delete_account(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Delete the account. Its open orders go back to this browser's list."""
