@@ -16,7 +16,7 @@ def _is_intact(row: SignedRow) -> bool:
 
 
 def _reprocess(tx: Transaction, now_ms: int) -> None:
-    for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entries").fetchall():
+    for room_id in tx.table(GoalRoomTable).list_rooms_with_entries():
         tx.table(GoalRoomTable).add_room(room_id, now_ms)
         tx.table(GoalRoomTable).set_delivery_pending(room_id)
         tx.modules.enable(MODULE)  # that may have been lost too

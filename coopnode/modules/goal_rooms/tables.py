@@ -140,6 +140,10 @@ class GoalRoomTable(ModuleTable):
         """Return when this node received the first event of a goal room."""
         return int(self._db.execute("SELECT received_ms FROM rooms WHERE room = ?", (room_id,)).fetchone()[0])
 
+    def list_rooms_with_entries(self) -> list[bytes]:
+        """Return the IDs of the rooms of all stored entries, even if their other rows were lost."""
+        return [room_id for (room_id,) in self._db.execute("SELECT DISTINCT room FROM room_entries")]
+
     def has_room(self, room_id: bytes) -> bool:
         """Return whether this node knows the goal room."""
         return self._db.execute("SELECT 1 FROM rooms WHERE room = ?", (room_id,)).fetchone() is not None

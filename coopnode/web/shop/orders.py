@@ -219,9 +219,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 tx, membership, checkout.get_checkout_order(tx, access_token, order).thread_id
             )
 
-        return mark_no_store(
-            download_response(await node.read(build), f"order-{order[:8]}.coopnode", "application/octet-stream")
-        )
+        return download_response(await node.read(build), f"order-{order[:8]}.coopnode", "application/octet-stream")
 
     async def show_verify_form(request: web.Request) -> web.Response:
         """Show the form for uploading a downloaded order file to verify its signatures."""

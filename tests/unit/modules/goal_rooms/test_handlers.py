@@ -550,7 +550,7 @@ def test_doctor_finds_corrupt_entries_and_rebuilds_lost_state(room_env: RoomEnvi
     room_env.perform("bakery", room, "comment", {"text": "Welcome"})
 
     def list_corrupt_tables(tx: Transaction) -> set[str]:
-        return {table for table, _ in iter_corrupt_rows(tx, None, lambda: False)}
+        return {table for table, _ in iter_corrupt_rows(tx, room_env.net["solar"].context.membership, lambda: False)}
 
     def damage(sql: str) -> None:
         database.write(lambda tx: tx.connection.execute(sql).rowcount)
