@@ -144,6 +144,11 @@ def test_sql_is_only_in_storage(modules: list[SourceModule]) -> None:
     assert find_violations(others, "strings", SQL.search) == []
 
 
+def test_module_tables_write_through_their_base_class(modules: list[SourceModule]) -> None:
+    tables = (module for module in modules if module.path.endswith("/tables.py"))
+    assert find_violations(tables, "calls", lambda name: name.startswith("self._db.")) == [], "it enables the module"
+
+
 def test_forms_are_read_within_limits(modules: list[SourceModule]) -> None:
     unbounded = {"request.post", "request.multipart", "request.json", "request.text"}
     assert find_violations(iter(modules), "calls", unbounded.__contains__) == [], "use web.request_bodies"

@@ -46,26 +46,26 @@ class BankTransactionTable(ModuleTable):
 
     def add(self, row: BankTransactionRow) -> None:
         """Insert a transaction."""
-        self._db.execute(
+        self._execute(
             "INSERT INTO bank_transactions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             (*row[:8], int(row.is_reversal), *row[9:]),
         )
 
     def get(self, transaction_id: str) -> BankTransactionRow | None:
         """Return a transaction, or None."""
-        row = self._db.execute("SELECT * FROM bank_transactions WHERE id = ?", (transaction_id,)).fetchone()
+        row = self._execute("SELECT * FROM bank_transactions WHERE id = ?", (transaction_id,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def set_status(self, transaction_id: str, status: str, review_reason: str = "") -> None:
         """Change a transaction's status."""
-        self._db.execute(
+        self._execute(
             "UPDATE bank_transactions SET status = ?, review_reason = ? WHERE id = ?",
             (status, review_reason, transaction_id),
         )
 
     def list_between(self, first_day: str, last_day: str) -> list[BankTransactionRow]:
         """Return the transactions booked between two ISO 8601 dates, inclusive."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT * FROM bank_transactions WHERE booked_on BETWEEN ? AND ? ORDER BY booked_on, id",
             (first_day, last_day),
         )
@@ -73,7 +73,7 @@ class BankTransactionTable(ModuleTable):
 
     def list_by_status(self, status: str, limit: int, offset: int) -> list[BankTransactionRow]:
         """Return the transactions with a status, newest first."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT * FROM bank_transactions WHERE status = ? ORDER BY booked_on DESC, id LIMIT ? OFFSET ?",
             (status, limit, offset),
         )
@@ -81,7 +81,7 @@ class BankTransactionTable(ModuleTable):
 
     def list_by_review_reason(self, status: str, review_reason: str, limit: int) -> list[BankTransactionRow]:
         """Return transactions oldest first, with a day's credits before its debits, which may reverse them."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT * FROM bank_transactions WHERE status = ? AND review_reason = ?"
             " ORDER BY booked_on, amount_minor < 0, id LIMIT ?",
             (status, review_reason, limit),
@@ -90,18 +90,19 @@ class BankTransactionTable(ModuleTable):
 
     def count_by_status(self) -> dict[str, int]:
         """Return the number of transactions for each status that occurs."""
-        return dict(self._db.execute("SELECT status, count(*) FROM bank_transactions GROUP BY status").fetchall())
+        return dict(self._execute("SELECT status, count(*) FROM bank_transactions GROUP BY status").fetchall())
 
     def add_allocation(self, row: BankAllocationRow) -> None:
         """Insert an allocation."""
-        self._db.execute("INSERT INTO bank_allocations VALUES (?, ?, ?, ?, ?)", tuple(row))
+        self._execute("INSERT INTO bank_allocations VALUES (?, ?, ?, ?, ?)", tuple(row))
 
     def list_allocations(self, transaction_id: str) -> list[BankAllocationRow]:
         """Return a transaction's allocations, oldest first."""
-        rows = self._db.execute(
-            "SELECT * FROM bank_allocations WHERE transaction_id = ? ORDER BY number", (transaction_id,)
+        return self._list(
+            BankAllocationRow,
+            "SELECT * FROM bank_allocations WHERE transaction_id = ? ORDER BY number",
+            (transaction_id,),
         )
-        return [BankAllocationRow(*row) for row in rows]
 
 
 def _parse_row(values: sqlite3.Row) -> BankTransactionRow:

@@ -106,7 +106,7 @@ class CompanyTable(ModuleTable):
     """Access to `companies` and the `company_*` tables."""
 
     def _replace(self, table: str, row: tuple[Any, ...]) -> None:
-        self._db.execute(f"INSERT OR REPLACE INTO {table} VALUES ({', '.join('?' * len(row))})", row)
+        self._execute(f"INSERT OR REPLACE INTO {table} VALUES ({', '.join('?' * len(row))})", row)
 
     def save(self, company: CompanyRow) -> None:
         """Insert or replace a company."""
@@ -114,22 +114,20 @@ class CompanyTable(ModuleTable):
 
     def get(self, account_id: int) -> CompanyRow | None:
         """Return the company that a buyer account is, or None for a personal account."""
-        row = self._db.execute("SELECT * FROM companies WHERE account_id = ?", (account_id,)).fetchone()
-        return None if row is None else CompanyRow(*row)
+        return self._get(CompanyRow, "SELECT * FROM companies WHERE account_id = ?", (account_id,))
 
     def find(self, customer_id: bytes) -> CompanyRow | None:
         """Return the company with this key, or None if this is not its home node."""
-        row = self._db.execute("SELECT * FROM companies WHERE customer_id = ? ORDER BY 1", (customer_id,)).fetchone()
-        return None if row is None else CompanyRow(*row)
+        return self._get(CompanyRow, "SELECT * FROM companies WHERE customer_id = ? ORDER BY 1", (customer_id,))
 
     def list_all(self) -> list[CompanyRow]:
         """Return all companies, by name."""
-        return [CompanyRow(*row) for row in self._db.execute("SELECT * FROM companies ORDER BY name, account_id")]
+        return self._list(CompanyRow, "SELECT * FROM companies ORDER BY name, account_id")
 
     def delete(self, account_id: int) -> None:
         """Delete what this class stores for a company."""
         for table in _COMPANY_TABLES:
-            self._db.execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
+            self._execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
 
     # Users
 
@@ -147,19 +145,19 @@ class CompanyTable(ModuleTable):
 
     def list_user_ids(self) -> list[int]:
         """Return the buyers who belong to any company."""
-        return [row[0] for row in self._db.execute("SELECT user_id FROM company_users WHERE user_id IS NOT NULL")]
+        return self._list(int, "SELECT user_id FROM company_users WHERE user_id IS NOT NULL")
 
     def list_invitations(self, email: str) -> list[CompanyUserRow]:
         """Return the open invitations to an address."""
         return self._select_users("user_id IS NULL AND email = ?", email)
 
     def _select_users(self, condition: str, value: object) -> list[CompanyUserRow]:
-        rows = self._db.execute(f"SELECT * FROM company_users WHERE {condition} ORDER BY email, account_id", (value,))
+        rows = self._execute(f"SELECT * FROM company_users WHERE {condition} ORDER BY email, account_id", (value,))
         return [CompanyUserRow(row[0], row[1], CompanyRole(row[2]), *row[3:]) for row in rows]
 
     def delete_user(self, account_id: int, email: str) -> None:
         """Delete a user's place in a company, or an invitation."""
-        self._db.execute("DELETE FROM company_users WHERE account_id = ? AND email = ?", (account_id, email))
+        self._execute("DELETE FROM company_users WHERE account_id = ? AND email = ?", (account_id, email))
 
     # Cost centers
 
@@ -170,11 +168,11 @@ class CompanyTable(ModuleTable):
     def list_cost_centers(self, account_id: int) -> dict[str, int | None]:
         """Return the monthly budget in minor units, or None, of each cost center by name."""
         sql = "SELECT name, monthly_budget_minor FROM company_cost_centers WHERE account_id = ? ORDER BY name"
-        return dict(self._db.execute(sql, (account_id,)))
+        return dict(self._execute(sql, (account_id,)))
 
     def delete_cost_center(self, account_id: int, name: str) -> None:
         """Delete a cost center. Purchases keep its name."""
-        self._db.execute("DELETE FROM company_cost_centers WHERE account_id = ? AND name = ?", (account_id, name))
+        self._execute("DELETE FROM company_cost_centers WHERE account_id = ? AND name = ?", (account_id, name))
 
     # Purchases
 
@@ -198,15 +196,13 @@ class CompanyTable(ModuleTable):
         return self._select_purchases(condition, account_id, decided_since_ms)
 
     def _select_purchases(self, condition: str, *values: object) -> list[PurchaseRow]:
-        rows = self._db.execute(
-            f"SELECT * FROM company_purchases WHERE {condition} ORDER BY number DESC, cart_id", values
-        )
+        rows = self._execute(f"SELECT * FROM company_purchases WHERE {condition} ORDER BY number DESC, cart_id", values)
         return [replace(PurchaseRow(*row), status=PurchaseStatus(row[3])) for row in rows]
 
     def get_last_purchase_number(self, account_id: int) -> int:
         """Return the number of a company's latest purchase, or 0."""
         sql = "SELECT coalesce(max(number), 0) FROM company_purchases WHERE account_id = ?"
-        return int(self._db.execute(sql, (account_id,)).fetchone()[0])
+        return int(self._execute(sql, (account_id,)).fetchone()[0])
 
     # Orders that were placed through an earlier home node
 
@@ -217,12 +213,12 @@ class CompanyTable(ModuleTable):
     def list_past_orders(self, account_id: int) -> list[bytes]:
         """Return the summaries of a company's imported orders."""
         sql = "SELECT summary FROM company_past_orders WHERE account_id = ? ORDER BY thread"
-        return [row[0] for row in self._db.execute(sql, (account_id,))]
+        return [row[0] for row in self._execute(sql, (account_id,))]
 
     def get_past_documents(self, account_id: int, thread_id: bytes) -> bytes | None:
         """Return the documents of an imported order, or None."""
         sql = "SELECT documents FROM company_past_orders WHERE account_id = ? AND thread = ?"
-        row = self._db.execute(sql, (account_id, thread_id)).fetchone()
+        row = self._execute(sql, (account_id, thread_id)).fetchone()
         return None if row is None else row[0]
 
     def measure_imports(self) -> int:
@@ -232,4 +228,4 @@ class CompanyTable(ModuleTable):
             "SELECT coalesce(sum(length(content) + length(requester || purchase_order_number || cost_center"
             " || decided_by || comment) + 100), 0) FROM company_purchases WHERE length(encrypted_token) = 0",
         )
-        return sum(int(self._db.execute(sql).fetchone()[0]) for sql in queries)
+        return sum(int(self._execute(sql).fetchone()[0]) for sql in queries)

@@ -55,16 +55,16 @@ class FeedTable(ModuleTable):
             encode_error(row.last_error),
             row.pending_confirmation,
         )
-        self._db.execute("INSERT OR REPLACE INTO feeds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
+        self._execute("INSERT OR REPLACE INTO feeds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
 
     def get(self, name: str) -> FeedRow | None:
         """Return an import feed by name, or None."""
-        row = self._db.execute("SELECT * FROM feeds WHERE name = ?", (name,)).fetchone()
+        row = self._execute("SELECT * FROM feeds WHERE name = ?", (name,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def list_all(self) -> list[FeedRow]:
         """Return all import feeds, sorted by name."""
-        return [_parse_row(row) for row in self._db.execute("SELECT * FROM feeds ORDER BY name")]
+        return [_parse_row(row) for row in self._execute("SELECT * FROM feeds ORDER BY name")]
 
     def delete(self, name: str) -> None:
         """Delete an import feed with its run log, its record ownership and its queue of sales to report."""
@@ -74,28 +74,27 @@ class FeedTable(ModuleTable):
             ("feed_runs", "feed"),
             ("feed_sales", "feed"),
         ):
-            self._db.execute(f"DELETE FROM {table} WHERE {column} = ?", (name,))
-        self._db.execute("DELETE FROM jobs WHERE kind = 'stock_writeback' AND destination = ?", (name,))
+            self._execute(f"DELETE FROM {table} WHERE {column} = ?", (name,))
+        self._execute("DELETE FROM jobs WHERE kind = 'stock_writeback' AND destination = ?", (name,))
 
     # Record ownership
 
     def count_owned_records(self, name: str, collection: str) -> int:
         """Return how many catalog records in *collection* belong to the import feed *name*."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT count(*) FROM feed_records WHERE feed = ? AND collection = ?", (name, collection)
         ).fetchone()
         return int(row[0])
 
     def list_owned_keys(self, name: str, collection: str) -> list[bytes]:
         """Return the keys of the records of *collection* that a feed owns."""
-        rows = self._db.execute("SELECT key FROM feed_records WHERE feed = ? AND collection = ?", (name, collection))
-        return [row[0] for row in rows]
+        return self._list(bytes, "SELECT key FROM feed_records WHERE feed = ? AND collection = ?", (name, collection))
 
     def remove_foreign_from_draft(self, name: str) -> int:
         """Drop the catalog records that other feeds own from the running import, and return how many were dropped."""
-        if self._db.execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
+        if self._execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
             return 0  # Fast path for a single feed.
-        return self._db.execute(
+        return self._execute(
             "DELETE FROM draft_edits WHERE rowid IN (SELECT d.rowid FROM draft_edits d JOIN feed_records r"
             " ON r.collection = d.collection AND r.key = d.key WHERE r.feed <> ?)",
             (name,),
@@ -104,8 +103,8 @@ class FeedTable(ModuleTable):
     def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
         """Return (collection, key) for records that a feed imported earlier but that its current import lacks."""
         missing: list[tuple[str, bytes]] = []
-        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records ORDER BY 1").fetchall():
-            rows = self._db.execute(
+        for (collection,) in self._execute("SELECT DISTINCT collection FROM feed_records ORDER BY 1").fetchall():
+            rows = self._execute(
                 "SELECT key FROM feed_records WHERE feed = ? AND collection = ?"
                 " AND key NOT IN (SELECT key FROM draft_edits WHERE collection = ?) ORDER BY key",
                 (name, collection, collection),
@@ -120,10 +119,10 @@ class FeedTable(ModuleTable):
         import contains only changed records.
         """
         sql = "SELECT (SELECT count(*) FROM draft_edits), (SELECT count(*) FROM feed_records WHERE feed = ?)"
-        drafted, owned = self._db.execute(sql, (name,)).fetchone()
+        drafted, owned = self._execute(sql, (name,)).fetchone()
         if drafted == owned and not is_incremental:
             return  # Nothing is new, so skip the scan.
-        self._db.execute(
+        self._execute(
             "INSERT OR IGNORE INTO feed_records (collection, key, feed)"
             " SELECT DISTINCT collection, key, ? FROM draft_edits WHERE value IS NOT NULL ORDER BY collection, key",
             (name,),
@@ -132,7 +131,7 @@ class FeedTable(ModuleTable):
     def set_remote_ids(self, name: str, remote_ids: Mapping[str, str]) -> None:
         """Store the IDs that imported listings have in the external system, given as {SKU: external ID}."""
         rows = ((remote_id, sku.encode(), name) for sku, remote_id in remote_ids.items())
-        self._db.executemany(
+        self._execute_many(
             "UPDATE feed_records SET remote_id = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
         )
 
@@ -141,14 +140,14 @@ class FeedTable(ModuleTable):
 
         A variant's external ID starts with its product's ID, as in "12/34".
         """
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT key, remote_id FROM feed_records WHERE feed = ? AND collection = 'listing'", (name,)
         )
         return {key for key, remote_id in rows if remote_id.partition("/")[0] in product_ids}
 
     def get_origin(self, sku: str) -> tuple[str, str] | None:
         """Return (import feed name, ID in the external system) for a listing, or None if it was added manually."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT feed, remote_id FROM feed_records WHERE collection = 'listing' AND key = ?", (sku.encode(),)
         ).fetchone()
         return None if row is None else (row[0], row[1])
@@ -156,18 +155,18 @@ class FeedTable(ModuleTable):
     def release_records(self, name: str, records: Iterable[tuple[str, bytes]]) -> None:
         """Remove an import feed's ownership of the catalog records given as (collection, key) pairs."""
         rows = ((collection, key, name) for collection, key in records)
-        self._db.executemany("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
+        self._execute_many("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
 
     # Run log
 
     def add_run(self, name: str, started_at_ms: int, report: str, *, replaces_last: bool = False) -> None:
         """Append a JSON report to an import feed's run log, deleting the oldest reports beyond the limit."""
         if replaces_last:
-            self._db.execute("DELETE FROM feed_runs WHERE id = (SELECT max(id) FROM feed_runs WHERE feed = ?)", (name,))
-        self._db.execute(
+            self._execute("DELETE FROM feed_runs WHERE id = (SELECT max(id) FROM feed_runs WHERE feed = ?)", (name,))
+        self._execute(
             "INSERT INTO feed_runs (feed, created_ms, report) VALUES (?, ?, ?)", (name, started_at_ms, report)
         )
-        self._db.execute(
+        self._execute(
             "DELETE FROM feed_runs WHERE feed = ? AND id <="
             " (SELECT id FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT 1 OFFSET ?)",
             (name, name, MAX_RUNS_PER_FEED),
@@ -175,8 +174,7 @@ class FeedTable(ModuleTable):
 
     def list_runs(self, name: str, limit: int) -> list[str]:
         """Return an import feed's latest run reports as JSON, newest first."""
-        rows = self._db.execute("SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
-        return [row[0] for row in rows]
+        return self._list(str, "SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
 
 
 def _parse_row(row: tuple[str, str, bytes | None, int, int, int, str, str | None, str | None]) -> FeedRow:

@@ -71,7 +71,7 @@ class GoalRoomTable(ModuleTable):
     def add_entry(self, room_id: bytes, entry: StoredRoomEntry, received_ms: int) -> bool:
         """Store a goal room event, or add the content to one stored without it. Return whether anything changed."""
         return bool(
-            self._db.execute(
+            self._execute(
                 "INSERT INTO room_entries VALUES (?, ?, ?, ?, ?) ON CONFLICT (entry_id) DO UPDATE"
                 " SET payload = excluded.payload WHERE room_entries.payload IS NULL AND excluded.payload IS NOT NULL",
                 (entry.entry_id, room_id, entry.data, entry.content, received_ms),
@@ -80,14 +80,15 @@ class GoalRoomTable(ModuleTable):
 
     def list_entries(self, room_id: bytes) -> list[StoredRoomEntry]:
         """Return all stored events of a goal room in arbitrary order."""
-        rows = self._db.execute("SELECT entry_id, data, payload FROM room_entries WHERE room = ?", (room_id,))
-        return [StoredRoomEntry(*row) for row in rows]
+        return self._list(
+            StoredRoomEntry, "SELECT entry_id, data, payload FROM room_entries WHERE room = ?", (room_id,)
+        )
 
     def get_entry_ids(self, room_id: bytes) -> dict[bytes, bool]:
         """Return {event ID: whether its content is stored} for the events of a goal room."""
         return {
             entry_id: bool(has_content)
-            for entry_id, has_content in self._db.execute(
+            for entry_id, has_content in self._execute(
                 "SELECT entry_id, payload IS NOT NULL FROM room_entries WHERE room = ?", (room_id,)
             )
         }
@@ -95,21 +96,19 @@ class GoalRoomTable(ModuleTable):
     def get_entry(self, entry_id: bytes) -> StoredRoomEntry:
         """Return a stored goal room event, which must exist."""
         return StoredRoomEntry(
-            *self._db.execute(
+            *self._execute(
                 "SELECT entry_id, data, payload FROM room_entries WHERE entry_id = ?", (entry_id,)
             ).fetchone()
         )
 
     def has_entry_content(self, entry_id: bytes) -> bool:
         """Return whether a goal room event is stored together with its content."""
-        row = self._db.execute(
-            "SELECT payload IS NOT NULL FROM room_entries WHERE entry_id = ?", (entry_id,)
-        ).fetchone()
+        row = self._execute("SELECT payload IS NOT NULL FROM room_entries WHERE entry_id = ?", (entry_id,)).fetchone()
         return row is not None and bool(row[0])
 
     def get_size(self, room_id: bytes) -> tuple[int, int]:
         """Return the number of events stored for a goal room and their total size in bytes."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT count(*), coalesce(sum(length(data) + coalesce(length(payload), 0)), 0) FROM room_entries"
             " WHERE room = ?",
             (room_id,),
@@ -120,16 +119,17 @@ class GoalRoomTable(ModuleTable):
 
     def save_summary(self, summary: RoomSummaryRow) -> None:
         """Insert or replace a goal room's status summary for one participant."""
-        self._db.execute("INSERT OR REPLACE INTO room_seats VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(summary))
+        self._execute("INSERT OR REPLACE INTO room_seats VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(summary))
 
     def list_summaries(self, seat: int = 0) -> list[RoomSummaryRow]:
         """Return the summaries of a participant's goal rooms, most recently changed first."""
-        rows = self._db.execute("SELECT * FROM room_seats WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
-        return [RoomSummaryRow(*row) for row in rows]
+        return self._list(
+            RoomSummaryRow, "SELECT * FROM room_seats WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,)
+        )
 
     def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
         """Count the goal rooms shared with a member's node. Only rooms first seen since *since_ms* are counted."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS ("
             " SELECT 1 FROM room_deliveries WHERE room_deliveries.room = rooms.room AND member_id = ?)",
             (since_ms, member_id),
@@ -138,36 +138,36 @@ class GoalRoomTable(ModuleTable):
 
     def get_received_ms(self, room_id: bytes) -> int:
         """Return when this node received the first event of a goal room."""
-        return int(self._db.execute("SELECT received_ms FROM rooms WHERE room = ?", (room_id,)).fetchone()[0])
+        return int(self._execute("SELECT received_ms FROM rooms WHERE room = ?", (room_id,)).fetchone()[0])
 
     def list_rooms_with_entries(self) -> list[bytes]:
         """Return the IDs of the rooms of all stored entries, even if their other rows were lost."""
-        return [room_id for (room_id,) in self._db.execute("SELECT DISTINCT room FROM room_entries")]
+        return self._list(bytes, "SELECT DISTINCT room FROM room_entries")
 
     def has_room(self, room_id: bytes) -> bool:
         """Return whether this node knows the goal room."""
-        return self._db.execute("SELECT 1 FROM rooms WHERE room = ?", (room_id,)).fetchone() is not None
+        return self._exists("SELECT 1 FROM rooms WHERE room = ?", (room_id,))
 
     def add_room(self, room_id: bytes, received_ms: int) -> None:
         """Register a goal room, unless it is already known."""
-        self._db.execute("INSERT OR IGNORE INTO rooms VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
+        self._execute("INSERT OR IGNORE INTO rooms VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
 
     def is_removed(self, room_id: bytes) -> bool:
         """Return whether a goal room's owner is known to have removed all of this node's participants from the room."""
-        row = self._db.execute("SELECT removed FROM rooms WHERE room = ?", (room_id,)).fetchone()
+        row = self._execute("SELECT removed FROM rooms WHERE room = ?", (room_id,)).fetchone()
         return row is not None and bool(row[0])
 
     def set_removed(self, room_id: bytes, *, is_removed: bool) -> None:
         """Record whether a goal room's owner has removed all of this node's participants from the room."""
-        self._db.execute("UPDATE rooms SET removed = ? WHERE room = ?", (is_removed, room_id))
+        self._execute("UPDATE rooms SET removed = ? WHERE room = ?", (is_removed, room_id))
 
     def set_delivery_pending(self, room_id: bytes, *, is_pending: bool = True) -> None:
         """Record whether a goal room has events that still have to be sent to other nodes."""
-        self._db.execute("UPDATE rooms SET delivery_pending = ? WHERE room = ?", (is_pending, room_id))
+        self._execute("UPDATE rooms SET delivery_pending = ? WHERE room = ?", (is_pending, room_id))
 
     def list_pending_deliveries(self) -> list[bytes]:
         """Return the IDs of the goal rooms with events that still have to be sent to other nodes."""
-        return [row[0] for row in self._db.execute("SELECT room FROM rooms WHERE delivery_pending = 1")]
+        return self._list(bytes, "SELECT room FROM rooms WHERE delivery_pending = 1")
 
     def record_entry_request(self, room_id: bytes, request_key: bytes, now_ms: int, since_ms: int) -> bool:
         """Record that missing goal room events were requested from peers.
@@ -175,7 +175,7 @@ class GoalRoomTable(ModuleTable):
         Return False if the same request was already made since *since_ms*.
         """
         return bool(
-            self._db.execute(
+            self._execute(
                 "UPDATE rooms SET request_key = ?, requested_ms = ? WHERE room = ? AND (request_key <> ? OR "
                 "requested_ms < ?)",
                 (request_key, now_ms, room_id, request_key, since_ms),
@@ -187,11 +187,11 @@ class GoalRoomTable(ModuleTable):
     def mark_delivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
         """Record that these goal room events have been delivered to, or queued for, a member's node."""
         rows = ((room_id, member_id, entry_id) for entry_id in entry_ids)
-        self._db.executemany("INSERT OR IGNORE INTO room_deliveries VALUES (?, ?, ?)", rows)
+        self._execute_many("INSERT OR IGNORE INTO room_deliveries VALUES (?, ?, ?)", rows)
 
     def mark_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
         """Record that a member's node has lost these goal room events, so that they are sent again."""
-        self._db.executemany(
+        self._execute_many(
             "DELETE FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?",
             ((room_id, member_id, entry_id) for entry_id in entry_ids),
         )
@@ -200,74 +200,68 @@ class GoalRoomTable(ModuleTable):
         """Return the IDs of the goal room events that have been neither delivered to nor queued for a member's node."""
         sql = "SELECT 1 FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?"
         return frozenset(
-            entry_id
-            for entry_id in entry_ids
-            if self._db.execute(sql, (room_id, member_id, entry_id)).fetchone() is None
+            entry_id for entry_id in entry_ids if self._execute(sql, (room_id, member_id, entry_id)).fetchone() is None
         )
 
     def list_holders(self, room_id: bytes) -> list[bytes]:
         """Return the members whose nodes store some of a goal room's events."""
-        rows = self._db.execute("SELECT DISTINCT member_id FROM room_deliveries WHERE room = ? ORDER BY 1", (room_id,))
-        return [row[0] for row in rows]
+        return self._list(bytes, "SELECT DISTINCT member_id FROM room_deliveries WHERE room = ? ORDER BY 1", (room_id,))
 
     def get_thread_cursor(self, thread_id: bytes) -> int:
         """Return the sequence number of the last direct message in a thread that was processed for goal rooms, or 0."""
-        row = self._db.execute("SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._execute("SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
         return 0 if row is None else int(row[0])
 
     def set_thread_cursor(self, thread_id: bytes, room_id: bytes, seq: int) -> None:
         """Record the sequence number of the last direct message in a thread that was processed for goal rooms."""
-        self._db.execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?, ?)", (thread_id, room_id, seq))
+        self._execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?, ?)", (thread_id, room_id, seq))
 
     def list_threads(self, room_id: bytes) -> list[bytes]:
         """Return the IDs of the direct message threads that carry a room's entries."""
-        rows = self._db.execute("SELECT thread FROM room_threads WHERE room = ? ORDER BY thread", (room_id,))
-        return [row[0] for row in rows]
+        return self._list(bytes, "SELECT thread FROM room_threads WHERE room = ? ORDER BY thread", (room_id,))
 
     # Guests
 
     def save_guest(self, guest: RoomGuestRow) -> None:
         """Store a guest's access token for a goal room, replacing an earlier one for the same participant."""
-        self._db.execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
-        self._db.execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
+        self._execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
+        self._execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
         """Return the goal room guest whose access token has this hash, or None."""
-        row = self._db.execute("SELECT * FROM room_guests WHERE token_hash = ?", (token_hash,)).fetchone()
-        return None if row is None else RoomGuestRow(*row)
+        return self._get(RoomGuestRow, "SELECT * FROM room_guests WHERE token_hash = ?", (token_hash,))
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
         """Return the guests who take part in a goal room through this node."""
-        rows = self._db.execute("SELECT * FROM room_guests WHERE room = ? ORDER BY seat", (room_id,))
-        return [RoomGuestRow(*row) for row in rows]
+        return self._list(RoomGuestRow, "SELECT * FROM room_guests WHERE room = ? ORDER BY seat", (room_id,))
 
     def delete_guest(self, room_id: bytes, seat: int) -> None:
         """Delete a guest's access token and email address."""
-        self._db.execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (room_id, seat))
+        self._execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (room_id, seat))
 
     def list_guests_with_email(self) -> list[RoomGuestRow]:
         """Return the guests of all rooms who have given an email address."""
-        rows = self._db.execute("SELECT * FROM room_guests WHERE email <> '' ORDER BY room, seat")
-        return [RoomGuestRow(*row) for row in rows]
+        return self._list(RoomGuestRow, "SELECT * FROM room_guests WHERE email <> '' ORDER BY room, seat")
 
     def list_expired_guests(self, ended_before_ms: int, inactive_before_ms: int) -> list[RoomGuestRow]:
         """Return the guests whose room ended or last changed before these times, except in rooms with a reminder."""
-        rows = self._db.execute(
+        return self._list(
+            RoomGuestRow,
             "SELECT room_guests.* FROM room_guests JOIN room_seats USING (room, seat)"
             " WHERE (changed_ms < ? AND status <> 'open' OR changed_ms < ?)"
             " AND room NOT IN (SELECT room FROM room_reminders WHERE seat <> 0) ORDER BY room, seat",
             (ended_before_ms, inactive_before_ms),
         )
-        return [RoomGuestRow(*row) for row in rows]
 
     def list_guest_summaries(self) -> list[RoomSummaryRow]:
         """Return the goal room summaries of all guests of this node, most recently changed first."""
-        rows = self._db.execute("SELECT * FROM room_seats WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat")
-        return [RoomSummaryRow(*row) for row in rows]
+        return self._list(
+            RoomSummaryRow, "SELECT * FROM room_seats WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat"
+        )
 
     def count_guest_rooms(self, since_ms: int) -> int:
         """Return the number of goal rooms that this node's guests have opened since *since_ms*, even if erased."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT count(*) + (SELECT count(*) FROM erased_rooms WHERE guest_opened_ms >= ?)"
             " FROM room_seats JOIN rooms USING (room) WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
             (since_ms, since_ms),
@@ -278,16 +272,16 @@ class GoalRoomTable(ModuleTable):
 
     def add_offer(self, room_id: bytes, key: bytes, offer_id: bytes) -> None:
         """Record that one of this member's offers appears in a room under *key*."""
-        self._db.execute("INSERT INTO room_offers VALUES (?, ?, ?, '')", (room_id, key, offer_id))
+        self._execute("INSERT INTO room_offers VALUES (?, ?, ?, '')", (room_id, key, offer_id))
 
     def list_offers(self, room_id: bytes) -> list[tuple[bytes, bytes]]:
         """Return (item key, offer ID) for this member's offers in a room."""
-        rows = self._db.execute("SELECT key, offer FROM room_offers WHERE room = ? ORDER BY key", (room_id,))
+        rows = self._execute("SELECT key, offer FROM room_offers WHERE room = ? ORDER BY key", (room_id,))
         return [(key, offer_id) for key, offer_id in rows]
 
     def list_changed_offers(self) -> list[tuple[bytes, bytes, str, str]]:
         """Return (room ID, item key, order number, order status) where the status has not been reported yet."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT room, key, orders.number, orders.status FROM room_offers JOIN offers ON offers.id = offer"
             " JOIN orders ON orders.thread = order_thread AND side = 'seller'"
             " WHERE orders.status <> room_offers.status ORDER BY room, key"
@@ -296,47 +290,42 @@ class GoalRoomTable(ModuleTable):
 
     def set_offer_status(self, room_id: bytes, key: bytes, status: str) -> None:
         """Record the order status that was last reported to a room."""
-        self._db.execute("UPDATE room_offers SET status = ? WHERE room = ? AND key = ?", (status, room_id, key))
+        self._execute("UPDATE room_offers SET status = ? WHERE room = ? AND key = ?", (status, room_id, key))
 
     def add_file_part(self, room_id: bytes, part_id: bytes, data: bytes) -> None:
         """Store a part of an encrypted file under its hash."""
-        self._db.execute("INSERT OR IGNORE INTO room_file_parts VALUES (?, ?, ?)", (room_id, part_id, data))
+        self._execute("INSERT OR IGNORE INTO room_file_parts VALUES (?, ?, ?)", (room_id, part_id, data))
 
     def get_file_part(self, room_id: bytes, part_id: bytes) -> bytes | None:
         """Return a part of an encrypted file, or None."""
         sql = "SELECT data FROM room_file_parts WHERE room = ? AND hash = ?"
-        row = self._db.execute(sql, (room_id, part_id)).fetchone()
+        row = self._execute(sql, (room_id, part_id)).fetchone()
         return None if row is None else bytes(row[0])
 
     def get_file_part_ids(self, room_id: bytes) -> set[bytes]:
         """Return the hashes of a room's stored file parts."""
-        return {row[0] for row in self._db.execute("SELECT hash FROM room_file_parts WHERE room = ?", (room_id,))}
+        return {row[0] for row in self._execute("SELECT hash FROM room_file_parts WHERE room = ?", (room_id,))}
 
     def delete_file_parts(self, room_id: bytes, part_ids: Iterable[bytes]) -> None:
         """Delete file parts by hash."""
         for part_id in part_ids:
-            self._db.execute("DELETE FROM room_file_parts WHERE room = ? AND hash = ?", (room_id, part_id))
+            self._execute("DELETE FROM room_file_parts WHERE room = ? AND hash = ?", (room_id, part_id))
 
     # Reminders
 
     def set_reminder(self, room_id: bytes, seat: int, at_ms: int | None) -> None:
         """Set when a participant is next reminded about a goal room, or clear the reminder with None."""
-        self._db.execute("DELETE FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat))
+        self._execute("DELETE FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat))
         if at_ms is not None:
-            self._db.execute("INSERT INTO room_reminders VALUES (?, ?, ?)", (room_id, seat, at_ms))
+            self._execute("INSERT INTO room_reminders VALUES (?, ?, ?)", (room_id, seat, at_ms))
 
     def get_reminder_ms(self, room_id: bytes, seat: int) -> int | None:
         """Return when a participant is next reminded about a goal room, or None."""
-        row = self._db.execute(
-            "SELECT at_ms FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat)
-        ).fetchone()
-        return None if row is None else int(row[0])
+        return self._get(int, "SELECT at_ms FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat))
 
     def list_due_reminders(self, now_ms: int) -> list[tuple[bytes, int, int]]:
         """Return (room ID, participant number, due time) for all goal room reminders that are due."""
-        rows = self._db.execute(
-            "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms", (now_ms,)
-        )
+        rows = self._execute("SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms", (now_ms,))
         return [(room_id, seat, at_ms) for room_id, seat, at_ms in rows]
 
     # Deletion
@@ -353,38 +342,35 @@ class GoalRoomTable(ModuleTable):
             "room_reminders",
             "rooms",
         ):
-            self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
+            self._execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
 
     def erase_room(self, room_id: bytes) -> None:
         """Delete a room like `delete_room`, and leave a tombstone so that it is never stored again."""
-        self._db.execute(
+        self._execute(
             "INSERT OR IGNORE INTO erased_rooms VALUES (?, (SELECT received_ms FROM room_seats JOIN rooms USING (room)"
             " WHERE room = ? AND seat <> 0 AND role = 'buyer'))",
             (room_id, room_id),
         )
         self.delete_room(room_id)
         for table in ("room_threads", "room_erasure_requests"):
-            self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
+            self._execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
 
     def is_erased(self, room_id: bytes) -> bool:
         """Return whether a room was erased."""
-        return self._db.execute("SELECT 1 FROM erased_rooms WHERE room = ?", (room_id,)).fetchone() is not None
+        return self._exists("SELECT 1 FROM erased_rooms WHERE room = ?", (room_id,))
 
     def add_erasure_request(self, room_id: bytes, member_id: bytes) -> None:
         """Record that a member has asked for a room to be erased."""
-        self._db.execute("INSERT OR IGNORE INTO room_erasure_requests VALUES (?, ?)", (room_id, member_id))
+        self._execute("INSERT OR IGNORE INTO room_erasure_requests VALUES (?, ?)", (room_id, member_id))
 
     def list_erasure_requesters(self, room_id: bytes) -> list[bytes]:
         """Return the members who have asked for a room to be erased."""
-        rows = self._db.execute("SELECT member_id FROM room_erasure_requests WHERE room = ? ORDER BY 1", (room_id,))
-        return [row[0] for row in rows]
+        return self._list(bytes, "SELECT member_id FROM room_erasure_requests WHERE room = ? ORDER BY 1", (room_id,))
 
     def archive_testimonial(self, testimonial: ArchivedTestimonialRow) -> None:
         """Keep a buyer's testimonial from a goal room that is being deleted."""
-        self._db.execute("INSERT OR REPLACE INTO room_testimonials VALUES (?, ?, ?)", testimonial)
+        self._execute("INSERT OR REPLACE INTO room_testimonials VALUES (?, ?, ?)", testimonial)
 
     def list_archived_testimonials(self) -> list[ArchivedTestimonialRow]:
         """Return the buyers' testimonials that were kept from deleted goal rooms."""
-        return [
-            ArchivedTestimonialRow(*row) for row in self._db.execute("SELECT * FROM room_testimonials ORDER BY key")
-        ]
+        return self._list(ArchivedTestimonialRow, "SELECT * FROM room_testimonials ORDER BY key")

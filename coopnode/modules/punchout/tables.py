@@ -60,64 +60,65 @@ class PunchOutTable(ModuleTable):
 
     def save_connection(self, connection: PunchOutConnectionRow) -> None:
         """Insert or replace a company's connection."""
-        self._db.execute("INSERT OR REPLACE INTO punchout_connections VALUES (?, ?, ?, ?, ?, ?)", astuple(connection))
+        self._execute("INSERT OR REPLACE INTO punchout_connections VALUES (?, ?, ?, ?, ?, ?)", astuple(connection))
 
     def get_connection(self, account_id: int) -> PunchOutConnectionRow | None:
         """Return a company's connection, or None."""
-        row = self._db.execute("SELECT * FROM punchout_connections WHERE account_id = ?", (account_id,)).fetchone()
-        return None if row is None else PunchOutConnectionRow(*row)
+        return self._get(
+            PunchOutConnectionRow, "SELECT * FROM punchout_connections WHERE account_id = ?", (account_id,)
+        )
 
     def list_connections(self, identity: str) -> list[PunchOutConnectionRow]:
         """Return the connections with this identity. Their secrets differ."""
-        rows = self._db.execute(
-            "SELECT * FROM punchout_connections WHERE identity = ? ORDER BY account_id", (identity,)
+        return self._list(
+            PunchOutConnectionRow,
+            "SELECT * FROM punchout_connections WHERE identity = ? ORDER BY account_id",
+            (identity,),
         )
-        return [PunchOutConnectionRow(*row) for row in rows]
 
     def delete_connection(self, account_id: int) -> None:
         """Delete a company's connection, sessions and documents. Its orders stay, so that none is accepted twice."""
         for table in ("punchout_connections", "punchout_sessions", "punchout_documents"):
-            self._db.execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
+            self._execute(f"DELETE FROM {table} WHERE account_id = ?", (account_id,))
         self._jobs.delete(kind=PUNCHOUT_JOB, destination=str(account_id))
 
     def delete_company(self, account_id: int) -> None:
         """Delete all that is stored for a company."""
         self.delete_connection(account_id)
-        self._db.execute("DELETE FROM punchout_orders WHERE account_id = ?", (account_id,))
+        self._execute("DELETE FROM punchout_orders WHERE account_id = ?", (account_id,))
 
     # Sessions
 
     def add_session(self, token_hash: bytes, account_id: int, expires_at_ms: int, content: bytes) -> None:
         """Store a session, given as JSON."""
         row = (token_hash, account_id, expires_at_ms, content)
-        self._db.execute("INSERT INTO punchout_sessions VALUES (?, ?, ?, ?)", row)
+        self._execute("INSERT INTO punchout_sessions VALUES (?, ?, ?, ?)", row)
 
     def get_session(self, token_hash: bytes, now_ms: int) -> bytes | None:
         """Return a session that has not expired, or None."""
         sql = "SELECT content FROM punchout_sessions WHERE token_hash = ? AND expires_at_ms > ?"
-        row = self._db.execute(sql, (token_hash, now_ms)).fetchone()
+        row = self._execute(sql, (token_hash, now_ms)).fetchone()
         return None if row is None else row[0]
 
     def count_sessions(self, account_id: int) -> int:
         """Return the number of a company's sessions."""
         sql = "SELECT count(*) FROM punchout_sessions WHERE account_id = ?"
-        return int(self._db.execute(sql, (account_id,)).fetchone()[0])
+        return int(self._execute(sql, (account_id,)).fetchone()[0])
 
     def delete_sessions(self, now_ms: int, token_hash: bytes = b"", account_id: int = -1) -> None:
         """Delete the expired sessions, the one with *token_hash* and all of *account_id*."""
         sql = "DELETE FROM punchout_sessions WHERE expires_at_ms <= ? OR token_hash = ? OR account_id = ?"
-        self._db.execute(sql, (now_ms, token_hash, account_id))
+        self._execute(sql, (now_ms, token_hash, account_id))
 
     # Orders
 
     def add_order(self, order: PunchOutOrderRow) -> None:
         """Store a purchase order."""
-        self._db.execute("INSERT INTO punchout_orders VALUES (?, ?, ?)", astuple(order))
+        self._execute("INSERT INTO punchout_orders VALUES (?, ?, ?)", astuple(order))
 
     def get_order(self, cart_id: bytes) -> PunchOutOrderRow | None:
         """Return the purchase order behind a checkout, or None."""
-        row = self._db.execute("SELECT * FROM punchout_orders WHERE cart_id = ?", (cart_id,)).fetchone()
-        return None if row is None else PunchOutOrderRow(*row)
+        return self._get(PunchOutOrderRow, "SELECT * FROM punchout_orders WHERE cart_id = ?", (cart_id,))
 
     def count_open_orders(self) -> int:
         """Return how many of the purchase orders' sellers have yet to ship or decline."""
@@ -125,13 +126,13 @@ class PunchOutTable(ModuleTable):
             "SELECT count(*) FROM punchout_orders JOIN orders USING (cart_id)"
             " WHERE status IN ('requested', 'quoted', 'ordered', 'accepted')"
         )
-        return int(self._db.execute(sql).fetchone()[0])
+        return int(self._execute(sql).fetchone()[0])
 
     # Documents
 
     def queue_document(self, document: PunchOutDocumentRow, company_name: str) -> None:
         """Store a document and queue it behind the earlier ones about the same order, which it may refer to."""
-        self._db.execute(f"INSERT INTO punchout_documents VALUES ({', '.join('?' * 9)})", astuple(document))
+        self._execute(f"INSERT INTO punchout_documents VALUES ({', '.join('?' * 9)})", astuple(document))
         self._jobs.add(
             JobRow(
                 PUNCHOUT_JOB,
@@ -146,7 +147,7 @@ class PunchOutTable(ModuleTable):
 
     def delete_document(self, thread_id: bytes, payload_id: str) -> None:
         """Delete a document that will not be sent."""
-        self._db.execute("DELETE FROM punchout_documents WHERE thread = ? AND payload_id = ?", (thread_id, payload_id))
+        self._execute("DELETE FROM punchout_documents WHERE thread = ? AND payload_id = ?", (thread_id, payload_id))
 
     def list_documents(self, account_id: int, limit: int) -> list[PunchOutDocumentRow]:
         """Return a company's latest documents, newest first."""
@@ -161,5 +162,4 @@ class PunchOutTable(ModuleTable):
         self._jobs.restart(kind=PUNCHOUT_JOB, destination=str(account_id))
 
     def _select(self, condition: str, *values: object) -> list[PunchOutDocumentRow]:
-        rows = self._db.execute(f"SELECT * FROM punchout_documents WHERE {condition}", values)
-        return [PunchOutDocumentRow(*row) for row in rows]
+        return self._list(PunchOutDocumentRow, f"SELECT * FROM punchout_documents WHERE {condition}", values)

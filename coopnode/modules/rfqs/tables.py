@@ -36,7 +36,7 @@ class RfqResponseTable(ModuleTable):
 
         An update keeps the response's link to a goal room.
         """
-        self._db.execute(
+        self._execute(
             "INSERT INTO rfq_responses VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (thread) DO UPDATE"
             " SET kind = excluded.kind, text = excluded.text, skus = excluded.skus, at_ms = excluded.at_ms",
             astuple(response),
@@ -44,21 +44,19 @@ class RfqResponseTable(ModuleTable):
 
     def list_all(self) -> list[RfqResponseRow]:
         """Return all responses to requests for quotation, newest first."""
-        rows = self._db.execute("SELECT * FROM rfq_responses ORDER BY at_ms DESC, thread")
-        return [RfqResponseRow(*row) for row in rows]
+        return self._list(RfqResponseRow, "SELECT * FROM rfq_responses ORDER BY at_ms DESC, thread")
 
     def get(self, thread_id: bytes) -> RfqResponseRow | None:
         """Return the response to a request for quotation that belongs to this message thread, or None."""
-        row = self._db.execute("SELECT * FROM rfq_responses WHERE thread = ?", (thread_id,)).fetchone()
-        return None if row is None else RfqResponseRow(*row)
+        return self._get(RfqResponseRow, "SELECT * FROM rfq_responses WHERE thread = ?", (thread_id,))
 
     def set_room(self, thread_id: bytes, room_id: bytes | None) -> None:
         """Link a response to a request for quotation with a goal room, or unlink it with None."""
-        self._db.execute("UPDATE rfq_responses SET room = ? WHERE thread = ?", (room_id, thread_id))
+        self._execute("UPDATE rfq_responses SET room = ? WHERE thread = ?", (room_id, thread_id))
 
     def delete_before(self, at_ms: int) -> None:
         """Delete the responses to requests for quotation that are older than *at_ms*."""
-        self._db.execute("DELETE FROM rfq_responses WHERE at_ms < ?", (at_ms,))
+        self._execute("DELETE FROM rfq_responses WHERE at_ms < ?", (at_ms,))
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,16 +78,15 @@ class SentRfqTable(ModuleTable):
 
     def save(self, rfq: SentRfqRow) -> None:
         """Insert or replace one seller's copy of a request for quotation."""
-        self._db.execute("INSERT OR REPLACE INTO sent_rfqs VALUES (?, ?, ?, ?, ?, ?)", astuple(rfq))
+        self._execute("INSERT OR REPLACE INTO sent_rfqs VALUES (?, ?, ?, ?, ?, ?)", astuple(rfq))
 
     def get(self, thread_id: bytes) -> SentRfqRow | None:
         """Return the request for quotation in an order thread, or None."""
-        row = self._db.execute("SELECT * FROM sent_rfqs WHERE thread = ?", (thread_id,)).fetchone()
-        return None if row is None else SentRfqRow(*row)
+        return self._get(SentRfqRow, "SELECT * FROM sent_rfqs WHERE thread = ?", (thread_id,))
 
     def list_ids(self, account_id: int, limit: int = 2**31 - 1, since_ms: int = 0) -> list[bytes]:
         """Return the IDs of a buyer's latest requests for quotation, newest first."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT DISTINCT rfq_id, created_at_ms FROM sent_rfqs WHERE account_id = ? AND created_at_ms >= ?"
             " ORDER BY created_at_ms DESC, rfq_id LIMIT ?",
             (account_id, since_ms, limit),
@@ -99,9 +96,9 @@ class SentRfqTable(ModuleTable):
     def list_threads(self, status: str) -> list[bytes]:
         """Return the order threads, of all buyers, that have this status."""
         sql = "SELECT DISTINCT thread FROM sent_rfqs JOIN orders USING (thread) WHERE status = ?"
-        return [row[0] for row in self._db.execute(sql, (status,))]
+        return [row[0] for row in self._execute(sql, (status,))]
 
     def delete(self, account_ids: Iterable[int], thread_ids: Iterable[bytes]) -> None:
         """Delete the requests of these buyers, and those in these order threads."""
-        self._db.executemany("DELETE FROM sent_rfqs WHERE account_id = ?", zip(account_ids))
-        self._db.executemany("DELETE FROM sent_rfqs WHERE thread = ?", zip(thread_ids))
+        self._execute_many("DELETE FROM sent_rfqs WHERE account_id = ?", zip(account_ids))
+        self._execute_many("DELETE FROM sent_rfqs WHERE thread = ?", zip(thread_ids))

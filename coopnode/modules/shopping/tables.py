@@ -23,33 +23,29 @@ class ShoppingTable(ModuleTable):
     def save_list(self, shopping_list: ShoppingListRow) -> None:
         """Insert or replace a shopping list by name."""
         row = (shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
-        self._db.execute("INSERT OR REPLACE INTO shopping_lists VALUES (?, ?, ?)", row)
+        self._execute("INSERT OR REPLACE INTO shopping_lists VALUES (?, ?, ?)", row)
 
     def get_list(self, name: str) -> ShoppingListRow | None:
         """Return a saved shopping list by name, or None."""
-        row = self._db.execute("SELECT * FROM shopping_lists WHERE name = ?", (name,)).fetchone()
-        return None if row is None else ShoppingListRow(*row)
+        return self._get(ShoppingListRow, "SELECT * FROM shopping_lists WHERE name = ?", (name,))
 
     def list_all(self) -> list[ShoppingListRow]:
         """Return all saved shopping lists, most recently changed first."""
-        return [
-            ShoppingListRow(*row)
-            for row in self._db.execute("SELECT * FROM shopping_lists ORDER BY updated_at_ms DESC")
-        ]
+        return self._list(ShoppingListRow, "SELECT * FROM shopping_lists ORDER BY updated_at_ms DESC")
 
     def delete_list(self, name: str) -> bool:
         """Delete a saved shopping list and return whether it existed."""
-        return self._db.execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
+        return self._execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
 
     def save_preference(self, key: str, preference: str) -> None:
         """Save the product preference for a shopping list line. An empty *preference* deletes it."""
-        self._db.execute("DELETE FROM shopping_preferences WHERE line_key = ?", (key,))
+        self._execute("DELETE FROM shopping_preferences WHERE line_key = ?", (key,))
         if preference:
-            self._db.execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))
+            self._execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))
 
     def get_preferences(self) -> dict[str, str]:
         """Return the saved product preferences, keyed by the shopping list line that they apply to."""
-        return dict(self._db.execute("SELECT line_key, preference FROM shopping_preferences"))
+        return dict(self._execute("SELECT line_key, preference FROM shopping_preferences"))
 
 
 class AccountListTable(ModuleTable):
@@ -58,13 +54,13 @@ class AccountListTable(ModuleTable):
     def save_list(self, account_id: int, shopping_list: ShoppingListRow) -> None:
         """Insert or replace an account's shopping list by name."""
         row = (account_id, shopping_list.name, shopping_list.encoded, shopping_list.updated_at_ms)
-        self._db.execute("INSERT OR REPLACE INTO buyer_lists VALUES (?, ?, ?, ?)", row)
+        self._execute("INSERT OR REPLACE INTO buyer_lists VALUES (?, ?, ?, ?)", row)
 
     def list_lists(self, account_id: int) -> list[ShoppingListRow]:
         """Return an account's shopping lists, most recently changed first."""
         sql = "SELECT name, encoded, updated_at_ms FROM buyer_lists WHERE account_id = ? ORDER BY updated_at_ms DESC"
-        return [ShoppingListRow(*row) for row in self._db.execute(sql, (account_id,))]
+        return self._list(ShoppingListRow, sql, (account_id,))
 
     def delete_list(self, account_id: int, name: str) -> None:
         """Delete one of an account's shopping lists."""
-        self._db.execute("DELETE FROM buyer_lists WHERE account_id = ? AND name = ?", (account_id, name))
+        self._execute("DELETE FROM buyer_lists WHERE account_id = ? AND name = ?", (account_id, name))

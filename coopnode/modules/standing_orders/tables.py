@@ -28,32 +28,32 @@ class StandingOrderTable(ModuleTable):
 
     def save(self, row: StandingOrderRow) -> None:
         """Insert or replace a standing order."""
-        self._db.execute("INSERT OR REPLACE INTO standing_orders VALUES (?, ?, ?, ?, ?, ?)", astuple(row))
+        self._execute("INSERT OR REPLACE INTO standing_orders VALUES (?, ?, ?, ?, ?, ?)", astuple(row))
 
     def get(self, standing_id: bytes) -> StandingOrderRow | None:
         """Return a standing order, or None."""
-        row = self._db.execute("SELECT * FROM standing_orders WHERE id = ?", (standing_id,)).fetchone()
-        return None if row is None else StandingOrderRow(*row)
+        return self._get(StandingOrderRow, "SELECT * FROM standing_orders WHERE id = ?", (standing_id,))
 
     def list_by_account(self, account_id: int) -> list[StandingOrderRow]:
         """Return an account's standing orders."""
-        rows = self._db.execute("SELECT * FROM standing_orders WHERE account_id = ? ORDER BY id", (account_id,))
-        return [StandingOrderRow(*row) for row in rows]
+        return self._list(
+            StandingOrderRow, "SELECT * FROM standing_orders WHERE account_id = ? ORDER BY id", (account_id,)
+        )
 
     def list_active_owners(self) -> list[int]:
         """Return the account ID of each standing order that is not paused."""
         sql = "SELECT account_id FROM standing_orders WHERE wake_at_ms IS NOT NULL"
-        return [row[0] for row in self._db.execute(sql)]
+        return [row[0] for row in self._execute(sql)]
 
     def list_due(self, now_ms: int, restored_ms: int, limit: int) -> list[bytes]:
         """Return the IDs of those that are due, predate a restore, or were saved by a clock that was ahead."""
-        rows = self._db.execute(
+        return self._list(
+            bytes,
             "SELECT id FROM standing_orders WHERE wake_at_ms IS NOT NULL"
             " AND (wake_at_ms <= ? OR saved_at_ms > ? OR restored_ms <> ?) ORDER BY wake_at_ms, id LIMIT ?",
             (now_ms, now_ms, restored_ms, limit),
         )
-        return [row[0] for row in rows]
 
     def delete(self, standing_id: bytes) -> None:
         """Delete a standing order."""
-        self._db.execute("DELETE FROM standing_orders WHERE id = ?", (standing_id,))
+        self._execute("DELETE FROM standing_orders WHERE id = ?", (standing_id,))

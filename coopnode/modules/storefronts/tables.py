@@ -82,7 +82,7 @@ class StorefrontTable(ModuleTable):
             ),
             *(commission.amount_minor, commission.is_due, commission.at_ms, commission.on_statement),
         )
-        self._db.execute(
+        self._execute(
             "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?) ON CONFLICT (seller, thread) DO "
             "UPDATE SET"
             " number = excluded.number, amount_minor = excluded.amount_minor,"
@@ -93,7 +93,7 @@ class StorefrontTable(ModuleTable):
 
     def list_commissions(self) -> list[CommissionRow]:
         """Return all commissions that this member earns or owes, newest first."""
-        rows = self._db.execute(f"SELECT {_COMMISSION_COLUMNS} FROM commissions ORDER BY at_ms DESC, seller, thread")
+        rows = self._execute(f"SELECT {_COMMISSION_COLUMNS} FROM commissions ORDER BY at_ms DESC, seller, thread")
         return [
             replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[10])) for row in rows
         ]  # SQLite stores booleans as integers.
@@ -103,7 +103,7 @@ class StorefrontTable(ModuleTable):
 
         Commissions that are billed through the co-op's monthly statement are left unchanged.
         """
-        cursor = self._db.execute(
+        cursor = self._execute(
             "UPDATE commissions SET paid_minor = amount_minor"
             " WHERE seller = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND at_ms < ?"
             " AND paid_minor <> amount_minor",
@@ -115,7 +115,7 @@ class StorefrontTable(ModuleTable):
 
     def add_views(self, storefront: str, day: int, *, visits: int, embed_views: int) -> None:
         """Add to a storefront's counts for a day, which is counted from the Unix epoch."""
-        self._db.execute(
+        self._execute(
             "INSERT INTO storefront_views VALUES (?, ?, ?, ?) ON CONFLICT (storefront, day) DO UPDATE SET"
             " visits = storefront_views.visits + excluded.visits,"
             " embed_views = storefront_views.embed_views + excluded.embed_views",
@@ -125,17 +125,17 @@ class StorefrontTable(ModuleTable):
     def list_views(self, storefront: str) -> list[tuple[int, int, int]]:
         """Return a storefront's (day, visits, embed views)."""
         sql = "SELECT day, visits, embed_views FROM storefront_views WHERE storefront = ? ORDER BY day"
-        return list(self._db.execute(sql, (storefront,)))
+        return list(self._execute(sql, (storefront,)))
 
     def add_order(self, thread_id: bytes, storefront: str, at_ms: int) -> None:
         """Record that an order came through a storefront. Idempotent."""
         sql = "INSERT INTO storefront_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO NOTHING"
-        self._db.execute(sql, (thread_id, storefront, at_ms))
+        self._execute(sql, (thread_id, storefront, at_ms))
 
     def list_order_times(self, storefront: str) -> dict[bytes, int]:
         """Return when each of a storefront's orders was recorded, by thread ID."""
         sql = "SELECT thread, at_ms FROM storefront_orders WHERE storefront = ? ORDER BY thread"
-        return {row[0]: row[1] for row in self._db.execute(sql, (storefront,))}
+        return {row[0]: row[1] for row in self._execute(sql, (storefront,))}
 
     # License requests
 
@@ -154,7 +154,7 @@ class StorefrontTable(ModuleTable):
             request.status.value,
             request.rejection_reason,
         )
-        cursor = self._db.execute(
+        cursor = self._execute(
             "INSERT INTO license_requests VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, curator) DO UPDATE SET"
             " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
             " at_ms = excluded.at_ms, status = excluded.status, rejection_reason = excluded.rejection_reason"
@@ -166,11 +166,11 @@ class StorefrontTable(ModuleTable):
 
     def list_license_requests(self) -> list[LicenseRequestRow]:
         """Return all license requests, oldest first."""
-        rows = self._db.execute("SELECT * FROM license_requests ORDER BY at_ms, seller, curator")
+        rows = self._execute("SELECT * FROM license_requests ORDER BY at_ms, seller, curator")
         return [replace(LicenseRequestRow(*row), status=LicenseRequestStatus(row[6])) for row in rows]
 
     def set_license_request_status(self, seller: bytes, curator: bytes, status: LicenseRequestStatus) -> None:
         """Update the status of a license request."""
-        self._db.execute(
+        self._execute(
             "UPDATE license_requests SET status = ? WHERE seller = ? AND curator = ?", (status.value, seller, curator)
         )

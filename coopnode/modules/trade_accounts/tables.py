@@ -101,7 +101,7 @@ class TradeAccountTable(ModuleTable):
 
     def save(self, account: TradeAccountRow) -> None:
         """Insert or replace an account."""
-        self._db.execute(f"INSERT OR REPLACE INTO trade_accounts VALUES ({', '.join('?' * len(account))})", account)
+        self._execute(f"INSERT OR REPLACE INTO trade_accounts VALUES ({', '.join('?' * len(account))})", account)
 
     def get(self, seller: bytes, customer_id: bytes) -> TradeAccountRow | None:
         """Return a customer's account with a seller, or None."""
@@ -128,7 +128,7 @@ class TradeAccountTable(ModuleTable):
             "SELECT count(*) FROM trade_accounts WHERE seller = ? AND home = ?"
             " AND (status = 'pending' OR (status = 'declined' AND application_revision = 0))"
         )
-        return int(self._db.execute(sql, (seller, home)).fetchone()[0])
+        return int(self._execute(sql, (seller, home)).fetchone()[0])
 
     def count_open(self, own_id: bytes) -> int:
         """Return how many accounts are not declined or, among the customers of *own_id*, not settled."""
@@ -140,17 +140,17 @@ class TradeAccountTable(ModuleTable):
 
     def delete(self, seller: bytes, customer_id: bytes) -> None:
         """Delete an account. Its orders and credit entries are accounting records, and remain."""
-        self._db.execute("DELETE FROM trade_accounts WHERE seller = ? AND customer_id = ?", (seller, customer_id))
+        self._execute("DELETE FROM trade_accounts WHERE seller = ? AND customer_id = ?", (seller, customer_id))
 
     def _select(self, condition: str, *parameters: object) -> list[TradeAccountRow]:
         sql = f"SELECT * FROM trade_accounts WHERE {condition} ORDER BY name, seller, customer_id"
-        return [TradeAccountRow(*row) for row in self._db.execute(sql, parameters)]
+        return self._list(TradeAccountRow, sql, parameters)
 
     # Orders
 
     def save_order(self, order: TradeOrderRow) -> None:
         """Insert or replace an order on account."""
-        self._db.execute("INSERT OR REPLACE INTO trade_orders VALUES (?, ?, ?, ?, ?, ?, ?, ?)", order)
+        self._execute("INSERT OR REPLACE INTO trade_orders VALUES (?, ?, ?, ?, ?, ?, ?, ?)", order)
 
     def get_order(self, thread_id: bytes) -> TradeOrderRow | None:
         """Return an order on account, or None."""
@@ -171,37 +171,36 @@ class TradeAccountTable(ModuleTable):
 
     def _select_orders(self, condition: str, *parameters: object) -> list[TradeOrderRow]:
         sql = f"SELECT * FROM trade_orders WHERE {condition} ORDER BY created_at_ms, thread"
-        return [TradeOrderRow(*row) for row in self._db.execute(sql, parameters)]
+        return self._list(TradeOrderRow, sql, parameters)
 
     def add_collective_order(self, reference: str, thread_id: bytes) -> None:
         """Record that the collective invoice with this payment reference covers an order."""
-        self._db.execute("INSERT OR IGNORE INTO collective_invoice_orders VALUES (?, ?)", (reference, thread_id))
+        self._execute("INSERT OR IGNORE INTO collective_invoice_orders VALUES (?, ?)", (reference, thread_id))
 
     def list_collective_orders(self, reference: str) -> list[bytes]:
         """Return the IDs of the orders on the collective invoice with this payment reference, oldest first."""
-        rows = self._db.execute(
+        return self._list(
+            bytes,
             "SELECT thread FROM collective_invoice_orders JOIN trade_orders USING (thread)"
             " WHERE reference = ? ORDER BY created_at_ms, thread",
             (reference,),
         )
-        return [row[0] for row in rows]
 
     # Prepaid credit
 
     def add_credit(self, entry: CreditEntryRow) -> None:
         """Store an entry, unless it is stored already."""
-        self._db.execute("INSERT OR IGNORE INTO trade_credits VALUES (?, ?, ?, ?, ?, ?)", entry)
+        self._execute("INSERT OR IGNORE INTO trade_credits VALUES (?, ?, ?, ?, ?, ?)", entry)
 
     def list_credits(self, customer_id: bytes | None = None) -> list[CreditEntryRow]:
         """Return the entries of one customer or of all, oldest first."""
         condition, parameters = ("", ()) if customer_id is None else ("WHERE customer_id = ?", (customer_id,))
-        rows = self._db.execute(f"SELECT * FROM trade_credits {condition} ORDER BY at_ms, thread", parameters)
-        return [CreditEntryRow(*row) for row in rows]
+        return self._list(CreditEntryRow, f"SELECT * FROM trade_credits {condition} ORDER BY at_ms, thread", parameters)
 
     def get_prepaid_minor(self, customer_id: bytes) -> int:
         """Return a customer's prepaid credit that no order has used."""
         paid_minor, used_minor = (
-            int(self._db.execute(f"SELECT coalesce(sum({source} WHERE customer_id = ?", (customer_id,)).fetchone()[0])
+            int(self._execute(f"SELECT coalesce(sum({source} WHERE customer_id = ?", (customer_id,)).fetchone()[0])
             for source in ("amount_minor), 0) FROM trade_credits", "prepaid_minor), 0) FROM trade_orders")
         )
         return paid_minor - used_minor

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.table import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,44 +32,37 @@ class IdempotencyRecord:
     """None if the response was an order, which is not copied because it holds personal data."""
 
 
-class ApiTokenTable:
+class ApiTokenTable(Table):
     """Access to the `api_tokens` and `idempotency_keys` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add(self, token: ApiTokenRow) -> bool:
         """Insert a token. Returns False if its name is taken."""
-        return (
-            self._db.execute("INSERT OR IGNORE INTO api_tokens VALUES (?, ?, ?, ?, ?, ?)", astuple(token)).rowcount > 0
-        )
+        return self._execute("INSERT OR IGNORE INTO api_tokens VALUES (?, ?, ?, ?, ?, ?)", astuple(token)).rowcount > 0
 
     def get(self, token_hash: bytes) -> ApiTokenRow | None:
         """Return the token with this hash, even if it has expired, or None."""
-        row = self._db.execute("SELECT * FROM api_tokens WHERE token_hash = ?", (token_hash,)).fetchone()
-        return None if row is None else ApiTokenRow(*row)
+        return self._get(ApiTokenRow, "SELECT * FROM api_tokens WHERE token_hash = ?", (token_hash,))
 
     def list_all(self) -> list[ApiTokenRow]:
         """Return all tokens, sorted by name."""
-        return [ApiTokenRow(*row) for row in self._db.execute("SELECT * FROM api_tokens ORDER BY name")]
+        return self._list(ApiTokenRow, "SELECT * FROM api_tokens ORDER BY name")
 
     def touch(self, token_hash: bytes, now_ms: int) -> None:
         """Record that a token was used."""
-        self._db.execute("UPDATE api_tokens SET last_used_ms = ? WHERE token_hash = ?", (now_ms, token_hash))
+        self._execute("UPDATE api_tokens SET last_used_ms = ? WHERE token_hash = ?", (now_ms, token_hash))
 
     def delete(self, name: str) -> bool:
         """Delete a token and return whether it existed."""
-        return self._db.execute("DELETE FROM api_tokens WHERE name = ?", (name,)).rowcount > 0
+        return self._execute("DELETE FROM api_tokens WHERE name = ?", (name,)).rowcount > 0
 
     def get_request(self, key_hash: bytes) -> IdempotencyRecord | None:
         """Return the request that was made with an idempotency key, or None."""
-        row = self._db.execute("SELECT * FROM idempotency_keys WHERE key_hash = ?", (key_hash,)).fetchone()
-        return None if row is None else IdempotencyRecord(*row)
+        return self._get(IdempotencyRecord, "SELECT * FROM idempotency_keys WHERE key_hash = ?", (key_hash,))
 
     def save_request(self, record: IdempotencyRecord) -> None:
         """Store a request under its idempotency key."""
-        self._db.execute("INSERT OR REPLACE INTO idempotency_keys VALUES (?, ?, ?, ?)", astuple(record))
+        self._execute("INSERT OR REPLACE INTO idempotency_keys VALUES (?, ?, ?, ?)", astuple(record))
 
     def delete_requests_before(self, at_ms: int) -> None:
         """Delete the idempotency keys that were first used before *at_ms*."""
-        self._db.execute("DELETE FROM idempotency_keys WHERE created_at_ms < ?", (at_ms,))
+        self._execute("DELETE FROM idempotency_keys WHERE created_at_ms < ?", (at_ms,))

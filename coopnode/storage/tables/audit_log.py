@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.table import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,33 +39,30 @@ class AuditFilter:
 _COLUMNS = "at_ms, channel, actor, address, action, target, outcome, is_sensitive"
 
 
-class AuditLogTable:
+class AuditLogTable(Table):
     """Access to the `audit_log` table. Entries are never changed."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add(self, row: AuditRow) -> None:
         """Append an entry."""
-        self._db.execute(f"INSERT INTO audit_log ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(row)[:-1])
+        self._execute(f"INSERT INTO audit_log ({_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(row)[:-1])
 
     def list_entries(self, selection: AuditFilter, limit: int, offset: int = 0) -> list[AuditRow]:
         """Return the matching entries, newest first."""
         condition, parameters = _build_condition(selection)
-        rows = self._db.execute(
+        return self._list(
+            AuditRow,
             f"SELECT {_COLUMNS}, id FROM audit_log WHERE {condition} ORDER BY id DESC LIMIT ? OFFSET ?",
             (*parameters, limit, offset),
         )
-        return [AuditRow(*row) for row in rows]
 
     def count(self, selection: AuditFilter) -> int:
         """Return the number of matching entries."""
         condition, parameters = _build_condition(selection)
-        return int(self._db.execute(f"SELECT count(*) FROM audit_log WHERE {condition}", parameters).fetchone()[0])
+        return int(self._execute(f"SELECT count(*) FROM audit_log WHERE {condition}", parameters).fetchone()[0])
 
     def delete_before(self, at_ms: int) -> int:
         """Delete the entries older than *at_ms* and return their number."""
-        return self._db.execute("DELETE FROM audit_log WHERE at_ms < ?", (at_ms,)).rowcount
+        return self._execute("DELETE FROM audit_log WHERE at_ms < ?", (at_ms,)).rowcount
 
 
 def _build_condition(selection: AuditFilter) -> tuple[str, list[object]]:

@@ -6,8 +6,9 @@ epoch) and a snapshot of the co-op state, so that the chain need not be replayed
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import dataclass
+
+from coopnode.storage.table import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,65 +26,58 @@ class TellerTermRow:
     """Encoded steps of a state proof (protocol/spec/consensus.md)."""
 
 
-class BlockTable:
+class BlockTable(Table):
     """Access to the `blocks`, `teller_terms` and `state_snapshot` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
 
     def append(self, slot: int, block_id: bytes, data: bytes) -> None:
         """Append finalized blocks that the caller has verified. *slot* is the last one's number; 0 is the genesis."""
-        self._connection.execute("INSERT INTO blocks VALUES (?, ?, ?)", (slot, block_id, data))
+        self._execute("INSERT INTO blocks VALUES (?, ?, ?)", (slot, block_id, data))
 
     def truncate_after(self, slot: int) -> None:
         """Delete all blocks numbered above *slot*, and the state snapshot, which must be recomputed."""
-        self._connection.execute("DELETE FROM blocks WHERE slot > ?", (slot,))
-        self._connection.execute("DELETE FROM state_snapshot")
+        self._execute("DELETE FROM blocks WHERE slot > ?", (slot,))
+        self._execute("DELETE FROM state_snapshot")
 
     def get_genesis(self) -> bytes | None:
         """Return the co-op's signed founding data (genesis), or None if this node has no co-op."""
-        row = self._connection.execute("SELECT data FROM blocks WHERE slot = 0").fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT data FROM blocks WHERE slot = 0")
 
     def list_after(self, slot: int, limit: int) -> list[bytes]:
         """Return up to *limit* batches of finalized blocks after block number *slot*, in order."""
-        rows = self._connection.execute(
-            "SELECT data FROM blocks WHERE slot > ? AND slot > 0 ORDER BY slot LIMIT ?", (slot, limit)
+        return self._list(
+            bytes, "SELECT data FROM blocks WHERE slot > ? AND slot > 0 ORDER BY slot LIMIT ?", (slot, limit)
         )
-        return [bytes(row[0]) for row in rows]
 
     def get_by_slot(self, slot: int) -> bytes | None:
         """Return the batch of finalized blocks that ends with block number *slot*, or None."""
-        row = self._connection.execute("SELECT data FROM blocks WHERE slot = ? AND slot > 0", (slot,)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT data FROM blocks WHERE slot = ? AND slot > 0", (slot,))
 
     def get_latest_up_to(self, slot: int) -> bytes | None:
         """Return the latest batch of finalized blocks that ends at or before block number *slot*, or None."""
-        row = self._connection.execute(
-            "SELECT data FROM blocks WHERE slot <= ? AND slot > 0 ORDER BY slot DESC LIMIT 1", (slot,)
-        ).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(
+            bytes, "SELECT data FROM blocks WHERE slot <= ? AND slot > 0 ORDER BY slot DESC LIMIT 1", (slot,)
+        )
 
     def save_term(self, term: TellerTermRow) -> None:
         """Insert or replace an elected set of tellers and the proof that it is legitimate."""
         row = (term.teller_epoch, term.base_epoch, term.proof_size, term.tellers, term.proof_steps)
-        self._connection.execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", row)
+        self._execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", row)
 
     def get_terms(self) -> dict[int, TellerTermRow]:
         """Return all stored sets of tellers by their number (teller epoch)."""
-        rows = self._connection.execute("SELECT * FROM teller_terms ORDER BY teller_epoch")
+        rows = self._execute("SELECT * FROM teller_terms ORDER BY teller_epoch")
         return {row[0]: TellerTermRow(row[0], row[1], row[2], bytes(row[3]), bytes(row[4])) for row in rows}
 
     def save_state(self, slot: int, entries: bytes) -> None:
         """Replace the snapshot of the co-op state with the state after block number *slot*."""
-        self._connection.execute("INSERT OR REPLACE INTO state_snapshot VALUES (1, ?, ?)", (slot, entries))
+        self._execute("INSERT OR REPLACE INTO state_snapshot VALUES (1, ?, ?)", (slot, entries))
 
     def get_state(self) -> tuple[int, bytes] | None:
         """Return the snapshot of the co-op state as (block number, data), or None."""
-        row = self._connection.execute("SELECT slot, entries FROM state_snapshot").fetchone()
+        row = self._execute("SELECT slot, entries FROM state_snapshot").fetchone()
         return None if row is None else (int(row[0]), bytes(row[1]))
 
     def get_state_slot(self) -> int:
         """Return the block number of the co-op state snapshot, or 0 if there is none."""
-        row = self._connection.execute("SELECT slot FROM state_snapshot").fetchone()
+        row = self._execute("SELECT slot FROM state_snapshot").fetchone()
         return 0 if row is None else int(row[0])

@@ -2,29 +2,26 @@
 
 from __future__ import annotations
 
-import sqlite3
+from coopnode.storage.table import Table
 
 
-class DeliveryBookingTable:
+class DeliveryBookingTable(Table):
     """Access to the `delivery_bookings` table. Days are YYYY-MM-DD in the seller's time zone."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def save(self, thread_id: bytes, method: str, day: str, *, is_unsecured: bool) -> None:
         """Give an order a place on a day of a shipping method, instead of any that it had."""
-        self._db.execute(
+        self._execute(
             "INSERT OR REPLACE INTO delivery_bookings VALUES (?, ?, ?, ?)", (thread_id, method, day, int(is_unsecured))
         )
 
     def get(self, thread_id: bytes) -> tuple[str, str] | None:
         """Return an order's shipping method and day, or None if it has no place."""
-        row = self._db.execute("SELECT method, day FROM delivery_bookings WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._execute("SELECT method, day FROM delivery_bookings WHERE thread = ?", (thread_id,)).fetchone()
         return None if row is None else (row[0], row[1])
 
     def delete(self, thread_id: bytes) -> None:
         """Release an order's place, if it has one."""
-        self._db.execute("DELETE FROM delivery_bookings WHERE thread = ?", (thread_id,))
+        self._execute("DELETE FROM delivery_bookings WHERE thread = ?", (thread_id,))
 
     def count_by_day(self, method: str, first_day: str, *, only_unsecured: bool = False) -> dict[str, int]:
         """Return the number of orders on each day from *first_day* that has any."""
@@ -32,4 +29,4 @@ class DeliveryBookingTable:
             "SELECT day, count(*) FROM delivery_bookings WHERE method = ? AND day >= ? AND is_unsecured >= ?"
             " GROUP BY day ORDER BY day"
         )
-        return {day: int(count) for day, count in self._db.execute(sql, (method, first_day, int(only_unsecured)))}
+        return {day: int(count) for day, count in self._execute(sql, (method, first_day, int(only_unsecured)))}

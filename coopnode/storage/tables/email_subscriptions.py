@@ -5,9 +5,10 @@ Addresses are stored only as keyed hashes (`address_key`).
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Sequence
 from enum import IntEnum
+
+from coopnode.storage.table import Table
 
 
 class EmailConsent(IntEnum):
@@ -21,35 +22,32 @@ class EmailConsent(IntEnum):
     """The guest confirmed the address and later unsubscribed."""
 
 
-class EmailSubscriptionTable:
+class EmailSubscriptionTable(Table):
     """Access to the `email_subscriptions`, `email_reservations` and `email_blocks` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add(self, subscription_id: bytes, address_key: str, consent: EmailConsent) -> None:
         """Store a subscription."""
-        self._db.execute(
+        self._execute(
             "INSERT OR REPLACE INTO email_subscriptions VALUES (?, ?, ?)", (subscription_id, address_key, consent)
         )
 
     def get_consent(self, subscription_id: bytes | None) -> EmailConsent:
         """Return the state of a subscription; `NONE` if there is none."""
-        row = self._db.execute("SELECT consent FROM email_subscriptions WHERE id = ?", (subscription_id,)).fetchone()
+        row = self._execute("SELECT consent FROM email_subscriptions WHERE id = ?", (subscription_id,)).fetchone()
         return EmailConsent.NONE if row is None else EmailConsent(row[0])
 
     def set_consent(self, subscription_id: bytes, consent: EmailConsent) -> None:
         """Change the state of an existing subscription."""
-        self._db.execute("UPDATE email_subscriptions SET consent = ? WHERE id = ?", (consent, subscription_id))
+        self._execute("UPDATE email_subscriptions SET consent = ? WHERE id = ?", (consent, subscription_id))
 
     def delete(self, subscription_id: bytes | None) -> None:
         """Delete a subscription. It still counts as a request to its address."""
-        self._db.execute("DELETE FROM email_subscriptions WHERE id = ?", (subscription_id,))
+        self._execute("DELETE FROM email_subscriptions WHERE id = ?", (subscription_id,))
 
     def add_reservation(self, purpose: str, address_key: str, sender: str, now_ms: int) -> None:
         """Count an email to an address that has not been confirmed."""
         sql = "INSERT INTO email_reservations (purpose, address_key, sender, at_ms, job_id) VALUES (?, ?, ?, ?, 0)"
-        self._db.execute(sql, (purpose, address_key, sender, now_ms))
+        self._execute(sql, (purpose, address_key, sender, now_ms))
 
     def use_reservation(self, purpose: str, address_key: str, job_id: int) -> bool:
         """Give a job an unused reservation unless it has one, and return whether it now has."""
@@ -57,13 +55,13 @@ class EmailSubscriptionTable:
             "UPDATE email_reservations SET job_id = ? WHERE id = (SELECT id FROM email_reservations"
             " WHERE purpose = ? AND address_key = ? AND (job_id = 0 OR job_id = ?) ORDER BY job_id DESC, id LIMIT 1)"
         )
-        return self._db.execute(sql, (job_id, purpose, address_key, job_id)).rowcount > 0
+        return self._execute(sql, (job_id, purpose, address_key, job_id)).rowcount > 0
 
     def count_reservations(
         self, purposes: Sequence[str], sender: str, since_ms: int, address_key: str = ""
     ) -> tuple[int, int]:
         """Return the number of emails to an address, or with "" to any: in total, and from *sender*."""
-        total, by_sender = self._db.execute(
+        total, by_sender = self._execute(
             "SELECT count(*), count(CASE WHEN sender = ? THEN 1 END) FROM email_reservations"
             f" WHERE purpose IN ({', '.join('?' * len(purposes))}) AND at_ms >= ? AND ? IN ('', address_key)",
             (sender, *purposes, since_ms, address_key),
@@ -72,17 +70,17 @@ class EmailSubscriptionTable:
 
     def block_address(self, address_key: str, until_ms: int) -> None:
         """Stop asking an address for consent, and delete its pending subscriptions."""
-        self._db.execute("INSERT OR REPLACE INTO email_blocks VALUES (?, ?)", (address_key, until_ms))
-        self._db.execute(
+        self._execute("INSERT OR REPLACE INTO email_blocks VALUES (?, ?)", (address_key, until_ms))
+        self._execute(
             "DELETE FROM email_subscriptions WHERE address_key = ? AND consent = ?", (address_key, EmailConsent.PENDING)
         )
 
     def is_blocked(self, address_key: str, now_ms: int) -> bool:
         """Return whether the owner of an address has refused further requests."""
         sql = "SELECT 1 FROM email_blocks WHERE address_key = ? AND until_ms > ?"
-        return self._db.execute(sql, (address_key, now_ms)).fetchone() is not None
+        return self._exists(sql, (address_key, now_ms))
 
     def delete_expired(self, requests_before_ms: int, now_ms: int) -> None:
         """Delete old requests and the blocks that have run out."""
-        self._db.execute("DELETE FROM email_reservations WHERE at_ms < ?", (requests_before_ms,))
-        self._db.execute("DELETE FROM email_blocks WHERE until_ms <= ?", (now_ms,))
+        self._execute("DELETE FROM email_reservations WHERE at_ms < ?", (requests_before_ms,))
+        self._execute("DELETE FROM email_blocks WHERE until_ms <= ?", (now_ms,))

@@ -2,37 +2,33 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Iterable
 
+from coopnode.storage.table import Table
 from coopnode.storage.tables.inventory import select_by_keys
 
 
-class ImportTable:
+class ImportTable(Table):
     """Access to the `import_batches` and `price_schedules` tables. Their values are opaque here."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def save_batch(self, number: int, changes: bytes) -> None:
         """Save one batch of an import's changes."""
-        self._db.execute("INSERT OR REPLACE INTO import_batches VALUES (?, ?)", (number, changes))
+        self._execute("INSERT OR REPLACE INTO import_batches VALUES (?, ?)", (number, changes))
 
     def get_batch(self, number: int) -> bytes | None:
         """Return a batch of an import's changes, or None."""
-        row = self._db.execute("SELECT changes FROM import_batches WHERE number = ?", (number,)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT changes FROM import_batches WHERE number = ?", (number,))
 
     def delete_batches(self, first_number: int) -> None:
         """Delete the batches from *first_number* on."""
-        self._db.execute("DELETE FROM import_batches WHERE number >= ?", (first_number,))
+        self._execute("DELETE FROM import_batches WHERE number >= ?", (first_number,))
 
     def get_sold_milli(self, sku: str, since_ms: int) -> int:
         """Return the quantity of a product in accepted orders that have changed since a time.
 
         This is an upper bound for what was sold since then.
         """
-        row = self._db.execute(
+        row = self._execute(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations WHERE sku = ? AND expires_at_ms = 0"
             " AND EXISTS (SELECT 1 FROM orders WHERE orders.thread = stock_reservations.thread AND updated_at_ms >= ?)",
             (sku, since_ms),
@@ -47,19 +43,19 @@ class ImportTable:
 
     def save_schedule(self, key: bytes, next_change_ms: int, schedule: bytes) -> None:
         """Save a listing's price schedule with the time at which its price must be looked at again."""
-        self._db.execute("INSERT OR REPLACE INTO price_schedules VALUES (?, ?, ?)", (key, next_change_ms, schedule))
+        self._execute("INSERT OR REPLACE INTO price_schedules VALUES (?, ?, ?)", (key, next_change_ms, schedule))
 
     def delete_schedules(self, keys: Iterable[bytes]) -> None:
         """Delete the price schedules of these listings."""
         if self.get_next_price_change_ms() is not None:
-            self._db.executemany("DELETE FROM price_schedules WHERE key = ?", [(key,) for key in keys])
+            self._execute_many("DELETE FROM price_schedules WHERE key = ?", [(key,) for key in keys])
 
     def get_next_price_change_ms(self) -> int | None:
         """Return when the next dated price begins or ends, or None if there is none."""
-        next_change_ms: int | None = self._db.execute("SELECT min(next_change_ms) FROM price_schedules").fetchone()[0]
+        next_change_ms: int | None = self._execute("SELECT min(next_change_ms) FROM price_schedules").fetchone()[0]
         return next_change_ms
 
     def list_due_schedules(self, now_ms: int, limit: int) -> list[bytes]:
         """Return the record keys of listings whose price is due to change."""
         sql = "SELECT key FROM price_schedules WHERE next_change_ms <= ? ORDER BY next_change_ms, key LIMIT ?"
-        return [row[0] for row in self._db.execute(sql, (now_ms, limit))]
+        return [row[0] for row in self._execute(sql, (now_ms, limit))]

@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.storage.table import Table
 from coopnode.storage.text_search import MAX_QUERY_CHARS, SEARCH_CONDITION, to_search_pattern
 
 T = TypeVar("T")
@@ -71,11 +72,8 @@ class InventoryFilter:
     after_sku: str = ""
 
 
-class InventoryTable:
+class InventoryTable(Table):
     """Access to the `inventory_index` and `unpublished_listings` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     # Queries
 
@@ -83,12 +81,12 @@ class InventoryTable:
         """Return the SKUs of matching products. *sort* is a key of `SORT_ORDERS`."""
         condition, values = _build_where(inventory_filter)
         sql = f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
-        return [row[0] for row in self._db.execute(sql, (*values, limit, offset))]
+        return [row[0] for row in self._execute(sql, (*values, limit, offset))]
 
     def count(self, inventory_filter: InventoryFilter) -> int:
         """Return the number of matching products."""
         condition, values = _build_where(inventory_filter)
-        return int(self._db.execute(f"SELECT count(*) FROM inventory_index WHERE {condition}", values).fetchone()[0])
+        return int(self._execute(f"SELECT count(*) FROM inventory_index WHERE {condition}", values).fetchone()[0])
 
     def list_categories(self, limit: int) -> list[str]:
         """Return the category paths in use, sorted."""
@@ -98,12 +96,12 @@ class InventoryTable:
             " UNION ALL SELECT (SELECT min(category) FROM inventory_index WHERE category > path) FROM paths"
             " WHERE path IS NOT NULL) SELECT path FROM paths WHERE path IS NOT NULL LIMIT ?"
         )
-        return [row[0] for row in self._db.execute(sql, (limit,))]
+        return [row[0] for row in self._execute(sql, (limit,))]
 
     def list_variants(self, variant_of: str) -> list[str]:
         """Return the SKUs of the listings that are variants of one product, by title."""
         sql = "SELECT sku FROM inventory_index WHERE variant_of = ? AND variant_of <> '' ORDER BY sort_title, sku"
-        return [row[0] for row in self._db.execute(sql, (variant_of,))]
+        return [row[0] for row in self._execute(sql, (variant_of,))]
 
     def find_products(self, skus: list[str]) -> dict[str, bool]:
         """Return whether each of these products is published. Those that do not exist are left out."""
@@ -114,25 +112,24 @@ class InventoryTable:
 
     def get_unpublished(self, key: bytes) -> bytes | None:
         """Return the encoded listing with this record key if it is unpublished, or else None."""
-        row = self._db.execute("SELECT value FROM unpublished_listings WHERE key = ?", (key,)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT value FROM unpublished_listings WHERE key = ?", (key,))
 
     def iter_unpublished(self) -> Iterator[tuple[bytes, bytes]]:
         """Yield (key, value) of all unpublished listings."""
-        yield from self._db.execute("SELECT key, value FROM unpublished_listings ORDER BY key").fetchall()
+        yield from self._execute("SELECT key, value FROM unpublished_listings ORDER BY key").fetchall()
 
     def save_unpublished(self, key: bytes, value: bytes) -> None:
         """Keep a listing on this node only. The caller removes it from the catalog."""
-        self._db.execute(
+        self._execute(
             "INSERT INTO unpublished_listings (key, value) VALUES (?, ?)"
             " ON CONFLICT (key) DO UPDATE SET value = excluded.value",
             (key, value),
         )
-        self._db.execute(_SAVE_LISTING, _to_listing_row(key, value, is_published=False))
+        self._execute(_SAVE_LISTING, _to_listing_row(key, value, is_published=False))
 
     def set_withdrawn(self, key: bytes, *, is_withdrawn: bool) -> None:
         """Record whether it was an import, rather than the member, that unpublished a listing."""
-        self._db.execute("UPDATE unpublished_listings SET is_withdrawn = ? WHERE key = ?", (int(is_withdrawn), key))
+        self._execute("UPDATE unpublished_listings SET is_withdrawn = ? WHERE key = ?", (int(is_withdrawn), key))
 
     def list_unpublished(self, keys: list[bytes]) -> list[tuple[bytes, bytes, int]]:
         """Return (key, value, whether an import withdrew it) for those of the listings that are unpublished."""
@@ -140,7 +137,7 @@ class InventoryTable:
 
     def delete_unpublished(self, key: bytes) -> None:
         """Delete an unpublished listing. The caller then queues the listing's publication or deletion."""
-        self._db.execute("DELETE FROM unpublished_listings WHERE key = ?", (key,))
+        self._execute("DELETE FROM unpublished_listings WHERE key = ?", (key,))
 
     # Maintenance
 
@@ -164,11 +161,11 @@ class InventoryTable:
         self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
     ) -> None:
         """Replace the index with the given (key, value) records. Of two with the same key, the later one counts."""
-        self._db.execute("DELETE FROM inventory_index")
+        self._execute("DELETE FROM inventory_index")
         self._index(listings, stock)
         for key, value in self.iter_unpublished():
             sql = "SELECT 1 FROM inventory_index WHERE sku = ? AND has_listing = 1"
-            if self._db.execute(sql, (_to_sku(key),)).fetchone():
+            if self._execute(sql, (_to_sku(key),)).fetchone():
                 self.delete_unpublished(key)  # it was published after the backup that this node was restored from
             else:
                 self.save_unpublished(key, value)
@@ -180,10 +177,10 @@ class InventoryTable:
         stock_rows = [_to_stock_row(key, value) for key, value in stock if key.endswith(b"\0")]
         for sql, rows in ((_SAVE_LISTING, listing_rows), (_SAVE_STOCK, stock_rows)):
             if rows:
-                self._db.executemany(sql, {row[0]: row for row in rows}.values())
+                self._execute_many(sql, {row[0]: row for row in rows}.values())
         # This scans all products without stock information, so it runs only after a deletion.
         if any(row[1:] == _NO_LISTING for row in listing_rows) or any(row[1] == _UNKNOWN_MILLI for row in stock_rows):
-            self._db.execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
+            self._execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
 
 
 def select_by_keys(

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.table import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,21 +21,18 @@ class IssuedInvoiceRow:
     currency: str
 
 
-class IssuedInvoiceTable:
+class IssuedInvoiceTable(Table):
     """Access to the `issued_invoices` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add(self, invoice: IssuedInvoiceRow) -> None:
         """Index a document, unless it is indexed already."""
-        self._db.execute("INSERT OR IGNORE INTO issued_invoices VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(invoice))
+        self._execute("INSERT OR IGNORE INTO issued_invoices VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(invoice))
 
     def list_after(self, issued_ms: int, number: str, kind: str, limit: int) -> list[IssuedInvoiceRow]:
         """Return the documents that follow a position in the order of issue time, number and kind."""
-        rows = self._db.execute(
+        return self._list(
+            IssuedInvoiceRow,
             "SELECT * FROM issued_invoices WHERE (issued_ms, number, kind) > (?, ?, ?)"
             " ORDER BY issued_ms, number, kind LIMIT ?",
             (issued_ms, number, kind, limit),
         )
-        return [IssuedInvoiceRow(*row) for row in rows]

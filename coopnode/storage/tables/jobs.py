@@ -10,6 +10,7 @@ from enum import StrEnum
 import msgspec
 
 from coopnode.common.i18n import Message
+from coopnode.storage.table import Table
 
 MIN_ATTEMPTS_TO_WARN = 3
 
@@ -64,11 +65,11 @@ _IS_DUE = (
 )
 
 
-class JobTable:
+class JobTable(Table):
     """Access to the `jobs` table. Where a method takes *filters*, they are fields of `JobRow` and their values."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+        super().__init__(connection)
         self.has_new_work = False
         """Whether to wake the runner after the commit."""
 
@@ -77,13 +78,13 @@ class JobTable:
         self.has_new_work |= job.status is JobStatus.PENDING
         values = _encode(job)
         sql = f"INSERT OR IGNORE INTO jobs ({', '.join(_FIELDS[:-1])}) VALUES ({', '.join('?' * len(values))})"
-        return self._db.execute(sql, values).rowcount > 0
+        return self._execute(sql, values).rowcount > 0
 
     def save(self, job: JobRow) -> None:
         """Overwrite a stored job."""
         self.has_new_work |= job.status is JobStatus.PENDING and not job.due_ms
         assignments = ", ".join(f"{name} = ?" for name in _FIELDS[:-1])
-        self._db.execute(f"UPDATE jobs SET {assignments} WHERE job_id = ?", (*_encode(job), job.job_id))
+        self._execute(f"UPDATE jobs SET {assignments} WHERE job_id = ?", (*_encode(job), job.job_id))
 
     def get(self, kind: str, key: str) -> JobRow | None:
         """Return a job, or None."""
@@ -101,7 +102,7 @@ class JobTable:
     def count(self, **filters: object) -> int:
         """Return the number of matching jobs."""
         sql = f"SELECT count(*) FROM jobs WHERE {_match(filters)}"
-        return int(self._db.execute(sql, tuple(filters.values())).fetchone()[0])
+        return int(self._execute(sql, tuple(filters.values())).fetchone()[0])
 
     def count_failing(self, min_attempts: int = MIN_ATTEMPTS_TO_WARN) -> dict[str, int]:
         """Return, by kind, how many jobs were given up or have failed at least *min_attempts* times in a row."""
@@ -109,12 +110,12 @@ class JobTable:
             "SELECT kind, count(*) FROM jobs WHERE status = 'failed' OR (status = 'pending' AND attempts >= ?)"
             " GROUP BY kind ORDER BY kind"
         )
-        return dict(self._db.execute(sql, (min_attempts,)))
+        return dict(self._execute(sql, (min_attempts,)))
 
     def list_due_destinations(self, now_ms: int) -> list[tuple[str, str]]:
         """Return each (kind, destination) that has a job to run."""
         sql = f"SELECT DISTINCT kind, destination FROM jobs WHERE {_IS_DUE} ORDER BY kind, destination"
-        return [(kind, destination) for kind, destination in self._db.execute(sql, (now_ms,))]
+        return [(kind, destination) for kind, destination in self._execute(sql, (now_ms,))]
 
     def get_next_due(self, kind: str, destination: str, now_ms: int, running: Collection[int]) -> JobRow | None:
         """Return a destination's next job whose ID is not in *running*, or None."""
@@ -126,30 +127,30 @@ class JobTable:
         """Make the matching jobs due now, with all their attempts ahead, and return their number."""
         self.has_new_work = True
         changes = "status = 'pending', due_ms = 0, attempts = 0"
-        return self._db.execute(f"UPDATE jobs SET {changes} WHERE {_match(filters)}", tuple(filters.values())).rowcount
+        return self._execute(f"UPDATE jobs SET {changes} WHERE {_match(filters)}", tuple(filters.values())).rowcount
 
     def end_backoff(self, **filters: object) -> None:
         """Make the matching pending jobs due now."""
         self.has_new_work = True
         sql = f"UPDATE jobs SET due_ms = 0 WHERE status = 'pending' AND {_match(filters)}"
-        self._db.execute(sql, tuple(filters.values()))
+        self._execute(sql, tuple(filters.values()))
 
     def postpone(self, kind: str, destination: str, until_ms: int) -> None:
         """Run none of a destination's queued jobs before *until_ms*."""
         sql = "UPDATE jobs SET due_ms = ? WHERE status = 'pending' AND kind = ? AND destination = ? AND due_ms < ?"
-        self._db.execute(sql, (until_ms, kind, destination, until_ms))
+        self._execute(sql, (until_ms, kind, destination, until_ms))
 
     def delete(self, **filters: object) -> None:
         """Delete the matching jobs."""
-        self._db.execute(f"DELETE FROM jobs WHERE {_match(filters)}", tuple(filters.values()))
+        self._execute(f"DELETE FROM jobs WHERE {_match(filters)}", tuple(filters.values()))
 
     def delete_before(self, created_ms: int, **filters: object) -> None:
         """Delete the matching jobs that are older than *created_ms*."""
         sql = f"DELETE FROM jobs WHERE {_match(filters)} AND created_ms < ?"
-        self._db.execute(sql, (*filters.values(), created_ms))
+        self._execute(sql, (*filters.values(), created_ms))
 
     def _select(self, condition: str, *values: object) -> list[JobRow]:
-        rows = self._db.execute(f"SELECT * FROM jobs WHERE {condition}", values)
+        rows = self._execute(f"SELECT * FROM jobs WHERE {condition}", values)
         return [JobRow(*[*row[:-3], JobStatus(row[-3]), decode_error(row[-2]), row[-1]]) for row in rows]
 
 

@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-import sqlite3
+from coopnode.storage.table import Table
 
 
-class LargeCartTable:
+class LargeCartTable(Table):
     """Access to the `large_carts` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def get(self, token: str) -> str | None:
         """Return an encoded cart, or None."""
-        row = self._db.execute("SELECT data FROM large_carts WHERE token = ?", (token,)).fetchone()
-        return None if row is None else str(row[0])
+        return self._get(str, "SELECT data FROM large_carts WHERE token = ?", (token,))
 
     def save(self, token: str, data: str, now_ms: int, *, is_guest: bool, max_carts: int) -> None:
         """Insert or replace a cart, and keep only the latest *max_carts* of guests, or of signed-in buyers."""
-        self._db.execute("INSERT OR REPLACE INTO large_carts VALUES (?, ?, ?, ?)", (token, int(is_guest), now_ms, data))
-        self._db.execute(
+        self._execute("INSERT OR REPLACE INTO large_carts VALUES (?, ?, ?, ?)", (token, int(is_guest), now_ms, data))
+        self._execute(
             "DELETE FROM large_carts WHERE is_guest = ? AND token NOT IN"
             " (SELECT token FROM large_carts WHERE is_guest = ? ORDER BY updated_ms DESC, token LIMIT ?)",
             (int(is_guest), int(is_guest), max_carts),
@@ -27,8 +23,8 @@ class LargeCartTable:
 
     def delete(self, token: str) -> None:
         """Delete a cart if it exists."""
-        self._db.execute("DELETE FROM large_carts WHERE token = ?", (token,))
+        self._execute("DELETE FROM large_carts WHERE token = ?", (token,))
 
     def delete_before(self, updated_ms: int) -> None:
         """Delete the carts that were last changed before a time."""
-        self._db.execute("DELETE FROM large_carts WHERE updated_ms < ?", (updated_ms,))
+        self._execute("DELETE FROM large_carts WHERE updated_ms < ?", (updated_ms,))

@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-import sqlite3
+from coopnode.storage.table import Table
 
 
-class LegalTextTable:
+class LegalTextTable(Table):
     """Access to the `legal_texts` table. `digest` is the SHA-256 of the text."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add(self, member_id: bytes, kind: str, digest: bytes, language: str, text: str) -> None:
         """Store a version unless it is already stored."""
         sql = "INSERT INTO legal_texts VALUES (?, ?, ?, ?, ?) ON CONFLICT DO NOTHING"
-        self._db.execute(sql, (member_id, kind, digest, language, text))
+        self._execute(sql, (member_id, kind, digest, language, text))
 
     def get(self, member_id: bytes, kind: str, digest: bytes) -> tuple[str, str] | None:
         """Return a version's language and text, or None if it is not stored."""
         sql = "SELECT language, content FROM legal_texts WHERE member = ? AND kind = ? AND digest = ?"
-        row = self._db.execute(sql, (member_id, kind, digest)).fetchone()
+        row = self._execute(sql, (member_id, kind, digest)).fetchone()
         return None if row is None else (row[0], row[1])

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.table import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,59 +26,53 @@ class ReportRow:
     decision_reason: str = ""
 
 
-class ListingReportTable:
+class ListingReportTable(Table):
     """Access to the `listing_reports` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def save(self, report: ReportRow) -> None:
         """Insert or replace a report."""
-        self._db.execute(
+        self._execute(
             "INSERT OR REPLACE INTO listing_reports VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(report)
         )
 
     def get(self, report_id: bytes) -> ReportRow | None:
         """Return a report, or None."""
-        row = self._db.execute("SELECT * FROM listing_reports WHERE id = ?", (report_id,)).fetchone()
-        return None if row is None else ReportRow(*row)
+        return self._get(ReportRow, "SELECT * FROM listing_reports WHERE id = ?", (report_id,))
 
     def list_page(self, limit: int, offset: int) -> list[ReportRow]:
         """Return open reports, oldest first, followed by the others, latest decision first."""
-        rows = self._db.execute(
+        return self._list(
+            ReportRow,
             "SELECT * FROM listing_reports ORDER BY CASE WHEN decided_ms IS NULL THEN 0 ELSE 1 END,"
             " coalesce(-decided_ms, created_ms), id LIMIT ? OFFSET ?",
             (limit, offset),
         )
-        return [ReportRow(*row) for row in rows]
 
     def list_open(self, member_id: bytes | None = None) -> list[ReportRow]:
         """Return all open reports, or those about one seller."""
         sql = "SELECT * FROM listing_reports WHERE decided_ms IS NULL"
-        rows = (
-            self._db.execute(sql) if member_id is None else self._db.execute(f"{sql} AND member_id = ?", (member_id,))
-        )
+        rows = self._execute(sql) if member_id is None else self._execute(f"{sql} AND member_id = ?", (member_id,))
         return [ReportRow(*row) for row in rows]
 
     def list_emails(self) -> list[tuple[bytes, str]]:
         """Return (report ID, address) for each report with an email address."""
-        return [(row[0], row[1]) for row in self._db.execute("SELECT id, email FROM listing_reports WHERE email != ''")]
+        return [(row[0], row[1]) for row in self._execute("SELECT id, email FROM listing_reports WHERE email != ''")]
 
     def list_expired(self, decided_before_ms: int, created_before_ms: int) -> list[bytes]:
         """Return the IDs of the reports decided before the first time, and of open ones made before the second."""
         sql = "SELECT id FROM listing_reports WHERE decided_ms < ? OR (decided_ms IS NULL AND created_ms < ?)"
-        return [row[0] for row in self._db.execute(sql, (decided_before_ms, created_before_ms))]
+        return [row[0] for row in self._execute(sql, (decided_before_ms, created_before_ms))]
 
     def count(self) -> tuple[int, int]:
         """Return the numbers of all reports and of open ones."""
-        total, decided = self._db.execute("SELECT count(*), count(decided_ms) FROM listing_reports").fetchone()
+        total, decided = self._execute("SELECT count(*), count(decided_ms) FROM listing_reports").fetchone()
         return total, total - decided
 
     def count_since(self, since_ms: int) -> int:
         """Return how many reports were made since a time."""
         sql = "SELECT count(*) FROM listing_reports WHERE created_ms >= ?"
-        return int(self._db.execute(sql, (since_ms,)).fetchone()[0])
+        return int(self._execute(sql, (since_ms,)).fetchone()[0])
 
     def delete(self, report_id: bytes) -> None:
         """Delete a report."""
-        self._db.execute("DELETE FROM listing_reports WHERE id = ?", (report_id,))
+        self._execute("DELETE FROM listing_reports WHERE id = ?", (report_id,))

@@ -13,6 +13,7 @@ from enum import StrEnum
 
 import msgspec
 
+from coopnode.storage.table import Table
 from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
 
 
@@ -49,11 +50,12 @@ def decode_notification(job: JobRow) -> NotificationRow:
     return msgspec.json.decode(job.payload, type=NotificationRow)
 
 
-class NotificationTable:
+class NotificationTable(Table):
     """Access to the `notifications`, `guest_links` and `saved_replies` tables."""
 
     def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
-        self._db, self._jobs = connection, jobs
+        super().__init__(connection)
+        self._jobs = jobs
 
     def add(
         self,
@@ -68,9 +70,9 @@ class NotificationTable:
         if not channels:
             return
         sql = "INSERT INTO notifications (thread, side, event_kind, at_ms) VALUES (?, ?, ?, ?)"
-        number = self._db.execute(sql, (thread_id, side, event_kind, at_ms)).lastrowid or 0
+        number = self._execute(sql, (thread_id, side, event_kind, at_ms)).lastrowid or 0
         if DeliveryChannel.WEB not in channels:
-            self._db.execute("DELETE FROM notifications WHERE id = ?", (number,))
+            self._execute("DELETE FROM notifications WHERE id = ?", (number,))
         payload = msgspec.json.encode(NotificationRow(number, thread_id, side, event_kind, at_ms, sender))
         # New orders and buyers have their own workers, so that a backlog of other notifications cannot delay them.
         destination = "new orders" if event_kind == "place_order" else "buyers" if side == "guest" else ""
@@ -80,11 +82,10 @@ class NotificationTable:
 
     def has_unseen(self, thread_id: bytes, side: str, event_kind: str) -> bool:
         """Return whether an unseen notification of this kind exists for the order."""
-        row = self._db.execute(
+        return self._exists(
             "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND event_kind = ?",
             (thread_id, side, event_kind),
-        ).fetchone()
-        return row is not None
+        )
 
     def has_unsent_email(self, thread_id: bytes, side: str, event_kind: str) -> bool:
         """Return whether an email of this kind is queued for the order."""
@@ -93,13 +94,13 @@ class NotificationTable:
 
     def mark_seen(self, thread_id: bytes, side: str) -> int:
         """Mark an order's notifications as seen, and return how many were unseen."""
-        return self._db.execute("DELETE FROM notifications WHERE thread = ? AND side = ?", (thread_id, side)).rowcount
+        return self._execute("DELETE FROM notifications WHERE thread = ? AND side = ?", (thread_id, side)).rowcount
 
     def get_unseen(self, side: str, thread_ids: Sequence[bytes]) -> dict[bytes, list[str]]:
         """Return the event kinds of the given orders' unseen notifications, keyed by order (thread) ID."""
         events: defaultdict[bytes, list[str]] = defaultdict(list)
         condition = f"thread IN ({', '.join('?' * len(thread_ids))}) AND side = ?"
-        for thread_id, event_kind in self._db.execute(
+        for thread_id, event_kind in self._execute(
             f"SELECT thread, event_kind FROM notifications WHERE {condition} ORDER BY id", (*thread_ids, side)
         ):
             events[thread_id].append(event_kind)
@@ -107,7 +108,7 @@ class NotificationTable:
 
     def withdraw(self, thread_id: bytes, side: str, event_kind: str) -> None:
         """Delete the notifications of one kind of order event, for example because the recipient has responded."""
-        self._db.execute(
+        self._execute(
             "DELETE FROM notifications WHERE thread = ? AND side = ? AND event_kind = ?", (thread_id, side, event_kind)
         )
         for job in self._list_jobs(thread_id, side, event_kind):
@@ -121,7 +122,7 @@ class NotificationTable:
 
     def delete_before(self, at_ms: int) -> None:
         """Delete notifications older than *at_ms*."""
-        self._db.execute("DELETE FROM notifications WHERE at_ms < ?", (at_ms,))
+        self._execute("DELETE FROM notifications WHERE at_ms < ?", (at_ms,))
         for channel in DeliveryChannel:
             self._jobs.delete_before(at_ms, kind=channel)
 
@@ -134,31 +135,30 @@ class NotificationTable:
 
     def save_guest_token(self, cart_id: bytes, encrypted_token: bytes) -> None:
         """Store a guest's encrypted access token, for the order link in emails."""
-        self._db.execute("INSERT OR REPLACE INTO guest_links VALUES (?, ?)", (cart_id, encrypted_token))
+        self._execute("INSERT OR REPLACE INTO guest_links VALUES (?, ?)", (cart_id, encrypted_token))
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
         """Return the encrypted access token for a guest's order link, or None."""
-        row = self._db.execute("SELECT ciphertext FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT ciphertext FROM guest_links WHERE cart_id = ?", (cart_id,))
 
     def delete_orphaned_tokens(self) -> None:
         """Delete the access tokens and email subscriptions of checkouts whose orders no longer exist."""
         is_orphaned = "cart_id NOT IN (SELECT cart_id FROM orders WHERE cart_id IS NOT NULL)"
-        self._db.execute(
+        self._execute(
             f"DELETE FROM email_subscriptions WHERE id IN (SELECT cart_id FROM guest_links WHERE {is_orphaned})"
         )
-        self._db.execute(f"DELETE FROM guest_links WHERE {is_orphaned}")
+        self._execute(f"DELETE FROM guest_links WHERE {is_orphaned}")
 
     # Saved replies
 
     def get_replies(self) -> dict[str, str]:
         """Return the seller's saved replies (reusable messages to buyers), keyed by name."""
-        return dict(self._db.execute("SELECT name, text FROM saved_replies ORDER BY name COLLATE NOCASE"))
+        return dict(self._execute("SELECT name, text FROM saved_replies ORDER BY name COLLATE NOCASE"))
 
     def save_reply(self, name: str, text: str) -> None:
         """Insert or replace a seller's saved reply (a reusable message to buyers)."""
-        self._db.execute("INSERT OR REPLACE INTO saved_replies VALUES (?, ?)", (name, text))
+        self._execute("INSERT OR REPLACE INTO saved_replies VALUES (?, ?)", (name, text))
 
     def delete_reply(self, name: str) -> bool:
         """Delete a seller's saved reply (a reusable message to buyers) and return whether it existed."""
-        return self._db.execute("DELETE FROM saved_replies WHERE name = ?", (name,)).rowcount > 0
+        return self._execute("DELETE FROM saved_replies WHERE name = ?", (name,)).rowcount > 0

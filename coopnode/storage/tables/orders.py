@@ -7,11 +7,11 @@ rebuilt.
 from __future__ import annotations
 
 import re
-import sqlite3
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from coopnode.storage.table import Table
 from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
 
 _THREAD_HEX_LENGTH = 32
@@ -140,11 +140,8 @@ class DeferredOrder:
     """If lost messages were delivered again, the sequence number of the first one (see `MessageTable.add`)."""
 
 
-class OrderTable:
+class OrderTable(Table):
     """Access to orders, deferred orders, stock and quote reservations, and price limits."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     # Orders
 
@@ -180,7 +177,7 @@ class OrderTable:
         )
         # Update in place, so that a cart's orders keep their rowid order.
         assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
-        self._db.execute(
+        self._execute(
             f"INSERT INTO orders VALUES ({', '.join('?' * len(values))})"
             f" ON CONFLICT (thread, side) DO UPDATE SET {assignments}",
             values,
@@ -188,7 +185,7 @@ class OrderTable:
 
     def get(self, thread_id: bytes, side: str) -> OrderRow | None:
         """Return an order as seen from one side (buyer, seller or guest), or None."""
-        row = self._db.execute("SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
+        row = self._execute("SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
         return None if row is None else _parse_row(row)
 
     def search(
@@ -198,7 +195,7 @@ class OrderTable:
         condition, values = _build_where(order_filter)
         # Selecting only the row IDs first lets the search and the sort work on an index.
         page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
-        rows = self._db.execute(
+        rows = self._execute(
             f"SELECT * FROM orders WHERE rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", (*values, limit, offset)
         )
         return [_parse_row(row) for row in rows]
@@ -208,14 +205,14 @@ class OrderTable:
         condition, values = _build_where(order_filter)
         # Grouping by an expression keeps the planner on the index by date, which reads only the period.
         sql = f"SELECT currency || '', count(*), sum(total_minor) FROM orders WHERE {condition} GROUP BY 1"
-        return {currency: (int(count), int(total)) for currency, count, total in self._db.execute(sql, values)}
+        return {currency: (int(count), int(total)) for currency, count, total in self._execute(sql, values)}
 
     def list_changed(
         self, order_filter: OrderFilter, updated_at_ms: int, thread_id: bytes, limit: int
     ) -> list[OrderRow]:
         """Return the matching orders that follow a position in the order of last update and ID."""
         condition, values = _build_where(order_filter)
-        rows = self._db.execute(
+        rows = self._execute(
             f"SELECT * FROM orders WHERE {condition} AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
             " ORDER BY updated_at_ms, thread LIMIT ?",
             (*values, updated_at_ms, updated_at_ms, thread_id, limit),
@@ -224,21 +221,19 @@ class OrderTable:
 
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
-        rows = self._db.execute(
-            "SELECT * FROM orders WHERE number = ? AND side = 'seller' LIMIT 2", (number,)
-        ).fetchall()
+        rows = self._execute("SELECT * FROM orders WHERE number = ? AND side = 'seller' LIMIT 2", (number,)).fetchall()
         return _parse_row(rows[0]) if len(rows) == 1 else None
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""
         condition, values = _build_where(order_filter)
-        return int(self._db.execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
+        return int(self._execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
 
     def count_open_sales(self) -> int:
         """Return the number of this member's sales that are placed, accepted or on their way."""
         # The statuses are literals, so that the partial index applies.
         sql = "SELECT count(*) FROM orders WHERE status IN ('ordered', 'accepted', 'shipped') AND side = 'seller'"
-        return int(self._db.execute(sql).fetchone()[0])
+        return int(self._execute(sql).fetchone()[0])
 
     def list_counterparties(self, side: str) -> list[bytes]:
         """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
@@ -249,41 +244,39 @@ class OrderTable:
             f" UNION ALL SELECT ({first.format('AND member_id > party')}) FROM parties WHERE party IS NOT NULL)"
             " SELECT party FROM parties WHERE party IS NOT NULL"
         )
-        return [row[0] for row in self._db.execute(sql, (side, side))]
+        return [row[0] for row in self._execute(sql, (side, side))]
 
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order, and the record of emails to them."""
-        self._db.execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
-        for row in self._db.execute("SELECT * FROM orders WHERE thread = ?", (thread_id,)).fetchall():
+        self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
+        for row in self._execute("SELECT * FROM orders WHERE thread = ?", (thread_id,)).fetchall():
             self.save(replace(_parse_row(row), customer=""))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
-        if self._db.execute("SELECT 1 FROM payment_emails WHERE digest = ?", (digest,)).fetchone() is not None:
+        if self._execute("SELECT 1 FROM payment_emails WHERE digest = ?", (digest,)).fetchone() is not None:
             return False
-        self._db.execute("INSERT INTO payment_emails VALUES (?, ?)", (digest, thread_id))
+        self._execute("INSERT INTO payment_emails VALUES (?, ?)", (digest, thread_id))
         return True
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, oldest first."""
-        rows = self._db.execute(
-            "SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
-        )
+        rows = self._execute("SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,))
         return [_parse_row(row) for row in rows]
 
     def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
         """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
-        rows = self._db.execute("SELECT * FROM orders WHERE payment_reference = ? AND side = 'seller'", (reference,))
+        rows = self._execute("SELECT * FROM orders WHERE payment_reference = ? AND side = 'seller'", (reference,))
         return [_parse_row(row) for row in rows]
 
     def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
         """Return the participants' orders in a group buy that this member organizes, in arrival order."""
-        rows = self._db.execute("SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
+        rows = self._execute("SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
         return [_parse_row(row) for row in rows]
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
         """Mark an order's messages as not yet processable, so that they are retried later."""
-        self._db.execute(
+        self._execute(
             "INSERT INTO deferred_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
             " recovered_seq = coalesce(deferred_orders.recovered_seq, excluded.recovered_seq)",
             (thread_id, now_ms, recovered_seq),
@@ -291,8 +284,7 @@ class OrderTable:
 
     def list_deferred(self) -> list[DeferredOrder]:
         """Return the orders whose messages could not be processed yet, oldest first."""
-        rows = self._db.execute("SELECT * FROM deferred_orders ORDER BY since_ms, thread")
-        return [DeferredOrder(*row) for row in rows]
+        return self._list(DeferredOrder, "SELECT * FROM deferred_orders ORDER BY since_ms, thread")
 
     def pop_deferred(self, thread_id: bytes) -> int | None:
         """Remove an order from the queue of orders whose messages await processing.
@@ -300,9 +292,9 @@ class OrderTable:
         If this node had lost some of the order's messages and received them again, return the local sequence number of
         the first of them. Otherwise return None.
         """
-        row = self._db.execute("SELECT recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._execute("SELECT recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
         if row is not None:
-            self._db.execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
+            self._execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
         return None if row is None else row[0]
 
     def find_by_reference(self, text: str) -> list[OrderRow]:
@@ -310,7 +302,7 @@ class OrderTable:
         first, last = b"", b""
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
             " ORDER BY updated_at_ms DESC LIMIT 10",
             (text, first, last),
@@ -319,7 +311,7 @@ class OrderTable:
 
     def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
         """Return the orders of this node's guests with an order number. Several sellers may have used it."""
-        rows = self._db.execute("SELECT * FROM orders WHERE side = 'guest' AND number = ? ORDER BY thread", (number,))
+        rows = self._execute("SELECT * FROM orders WHERE side = 'guest' AND number = ? ORDER BY thread", (number,))
         return [_parse_row(row) for row in rows]
 
     # Stock reservations
@@ -328,23 +320,23 @@ class OrderTable:
         self, thread_id: bytes, reservations: Iterable[ReservationRow], *, is_unsecured: bool = False
     ) -> None:
         """Replace an order's stock reservations. *is_unsecured* makes them count in `get_unsecured_milli`."""
-        self._db.execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
+        self._execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
         rows = (
             (thread_id, reservation.sku, reservation.location, reservation.quantity_milli, reservation.expires_at_ms)
             for reservation in reservations
         )
-        self._db.executemany(
+        self._execute_many(
             "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, ?)", ((*row, int(is_unsecured)) for row in rows)
         )
 
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
-        rows = self._db.execute(
+        return self._list(
+            ReservationRow,
             "SELECT sku, location, quantity_milli, expires_at_ms FROM stock_reservations WHERE thread = ? ORDER BY "
             "sku, location",
             (thread_id,),
         )
-        return [ReservationRow(*row) for row in rows]
 
     def get_reserved_milli(
         self, sku: str, location: str, now_ms: int, *, exclude_thread_id: bytes, before_ms: int = _FAR_FUTURE_MS
@@ -354,7 +346,7 @@ class OrderTable:
         The order *exclude_thread_id* is not counted. With *before_ms*, only reservations that expire before then are
         counted; use it to count the temporary reservations for quotes.
         """
-        row = self._db.execute(
+        row = self._execute(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
             " WHERE sku = ? AND location = ? AND expires_at_ms > ? AND expires_at_ms < ? AND thread <> ?",
             (sku, location, now_ms, before_ms, exclude_thread_id),
@@ -371,33 +363,30 @@ class OrderTable:
             " AND (expires_at_ms = 0 OR expires_at_ms > ?)"
         )
         if skus is None:
-            rows = self._db.execute(f"{select} GROUP BY sku", (exclude_thread_id, now_ms)).fetchall()
+            rows = self._execute(f"{select} GROUP BY sku", (exclude_thread_id, now_ms)).fetchall()
         else:
             select += " AND sku = ? GROUP BY sku"
-            rows = [row for sku in skus for row in self._db.execute(select, (exclude_thread_id, now_ms, sku))]
+            rows = [row for sku in skus for row in self._execute(select, (exclude_thread_id, now_ms, sku))]
         return {sku: (int(held_milli), int(deducted_milli)) for sku, held_milli, deducted_milli in rows}
 
     def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:
         """Return when a buyer's last stock reservation for a quote on this SKU expires, or None if none is recorded."""
-        row = self._db.execute(
-            "SELECT expires_at_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
-        ).fetchone()
-        return None if row is None else int(row[0])
+        return self._get(
+            int, "SELECT expires_at_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
+        )
 
     def set_quote_reservation_expiry(self, requester: bytes, sku: str, expires_at_ms: int | None) -> None:
         """Record when the stock reserved for a buyer's quote on a SKU is released. Pass None once the buyer has
         ordered.
         """
         if expires_at_ms is None:
-            self._db.execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
+            self._execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
         else:
-            self._db.execute(
-                "INSERT OR REPLACE INTO quote_reservations VALUES (?, ?, ?)", (requester, sku, expires_at_ms)
-            )
+            self._execute("INSERT OR REPLACE INTO quote_reservations VALUES (?, ?, ?)", (requester, sku, expires_at_ms))
 
     def prune_quote_reservations(self, before_ms: int) -> None:
         """Delete the history of stock reservations for quotes that expired before *before_ms*."""
-        self._db.execute("DELETE FROM quote_reservations WHERE expires_at_ms < ?", (before_ms,))
+        self._execute("DELETE FROM quote_reservations WHERE expires_at_ms < ?", (before_ms,))
 
     # Price limits
 
@@ -413,22 +402,21 @@ class OrderTable:
             price_limit.collector_id,
             price_limit.payment_method,
         )
-        self._db.execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values)
+        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values)
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit that the buyer set for an order, or None."""
-        row = self._db.execute("SELECT * FROM price_limits WHERE thread = ?", (thread_id,)).fetchone()
-        return None if row is None else PriceLimitRow(*row)
+        return self._get(PriceLimitRow, "SELECT * FROM price_limits WHERE thread = ?", (thread_id,))
 
     def delete_price_limit(self, thread_id: bytes) -> None:
         """Delete the price limit that a buyer set for an order, including the name and address stored with it."""
-        self._db.execute("DELETE FROM price_limits WHERE thread = ?", (thread_id,))
+        self._execute("DELETE FROM price_limits WHERE thread = ?", (thread_id,))
 
     # Guests
 
     def count_guest_checkouts(self, since_ms: int) -> int:
         """Return the number of guest checkouts since *since_ms*."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND created_at_ms >= ?", (since_ms,)
         ).fetchone()
         return int(row[0])
@@ -436,11 +424,11 @@ class OrderTable:
     def list_guest_checkout_ids(self) -> list[bytes]:
         """Return the IDs of the guest checkouts whose data has not been erased."""
         sql = "SELECT DISTINCT cart_id FROM orders WHERE side = 'guest' AND cart_id IS NOT NULL ORDER BY cart_id"
-        return [row[0] for row in self._db.execute(sql)]
+        return [row[0] for row in self._execute(sql)]
 
     def revoke_guest_access(self, thread_id: bytes) -> None:
         """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
-        self._db.execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
 
     def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
         """Return the IDs of the guest orders that can be deleted.
@@ -449,7 +437,8 @@ class OrderTable:
         *ended_before_ms*. A closed order also qualifies once the guest's link is revoked and all its messages are
         delivered. Orders in a buyer's account never do.
         """
-        rows = self._db.execute(
+        return self._list(
+            bytes,
             "SELECT thread FROM orders WHERE side = 'guest'"
             " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
             " AND (updated_at_ms < ?"
@@ -458,11 +447,10 @@ class OrderTable:
             "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",
             (inactive_before_ms, ended_before_ms),
         )
-        return [row[0] for row in rows]
 
     def delete_guest_order(self, thread_id: bytes) -> None:
         """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
-        self._db.execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
 
 
 def _parse_row(row: Sequence[Any]) -> OrderRow:

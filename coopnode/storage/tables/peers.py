@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import dataclass
 
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
+from coopnode.storage.table import Table
 from coopnode.storage.tables.gossip_items import MAX_SEQ
 
 
@@ -34,15 +34,12 @@ class PeerAddressRow:
         return self.source in ("invitation", "invitation relay")
 
 
-class PeerTable:
+class PeerTable(Table):
     """Access to the `peer_addresses` and `peer_cursors` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
 
     def add_address(self, url: str, member_id: bytes | None, source: str) -> None:
         """Add an unverified URL for a peer. A known URL keeps its history and the more trusted *source*."""
-        self._connection.execute(
+        self._execute(
             "INSERT INTO peer_addresses (url, member_id, source) VALUES (?, ?, ?) ON CONFLICT (url) DO UPDATE SET"
             " member_id = coalesce(excluded.member_id, peer_addresses.member_id), source = CASE"
             " WHEN 'invitation' IN (peer_addresses.source, excluded.source) THEN 'invitation'"
@@ -58,40 +55,35 @@ class PeerTable:
 
     def delete_address(self, url: str) -> None:
         """Delete a stored URL."""
-        self._connection.execute("DELETE FROM peer_addresses WHERE url = ?", (url,))
+        self._execute("DELETE FROM peer_addresses WHERE url = ?", (url,))
 
     def record_handshake(self, url: str, member_id: bytes, now_ms: int) -> None:
         """Record that *member_id* authenticated at *url*."""
         self.add_address(url, member_id, "handshake")
-        self._connection.execute(
-            "UPDATE peer_addresses SET member_id = ?, seen_ms = ? WHERE url = ?", (member_id, now_ms, url)
-        )
+        self._execute("UPDATE peer_addresses SET member_id = ?, seen_ms = ? WHERE url = ?", (member_id, now_ms, url))
 
     def list_addresses(self) -> list[PeerAddressRow]:
         """Return all known peer URLs, most recently seen first."""
-        rows = self._connection.execute(
-            "SELECT url, member_id, source, seen_ms FROM peer_addresses ORDER BY seen_ms DESC, url"
+        return self._list(
+            PeerAddressRow, "SELECT url, member_id, source, seen_ms FROM peer_addresses ORDER BY seen_ms DESC, url"
         )
-        return [PeerAddressRow(*row) for row in rows]
 
     def list_member_addresses(self, member_id: bytes) -> list[PeerAddressRow]:
         """Return the known URLs of a member's node, most recently seen first."""
-        rows = self._connection.execute(
+        return self._list(
+            PeerAddressRow,
             "SELECT url, member_id, source, seen_ms FROM peer_addresses WHERE member_id = ? ORDER BY seen_ms DESC, url",
             (member_id,),
         )
-        return [PeerAddressRow(*row) for row in rows]
 
     def get_cursor(self, member_id: bytes) -> tuple[bytes, int] | None:
         """Return (the peer's database ID, sequence number) up to which we have fetched its gossip, or None."""
-        row = self._connection.execute(
-            "SELECT store_nonce, cursor FROM peer_cursors WHERE member_id = ?", (member_id,)
-        ).fetchone()
+        row = self._execute("SELECT store_nonce, cursor FROM peer_cursors WHERE member_id = ?", (member_id,)).fetchone()
         return None if row is None else (bytes(row[0]), int(row[1]))
 
     def set_cursor(self, member_id: bytes, store_nonce: bytes, cursor: int) -> None:
         """Record up to which sequence number a peer's gossip has been fetched, capped at `MAX_SEQ`."""
-        self._connection.execute(
+        self._execute(
             "INSERT OR REPLACE INTO peer_cursors (member_id, store_nonce, cursor, own_seq) VALUES"
             " (?, ?, ?, coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0))",
             (member_id, store_nonce, min(cursor, MAX_SEQ)),
@@ -99,7 +91,7 @@ class PeerTable:
 
     def count_items_since_cursor(self, member_id: bytes) -> int:
         """Return how many gossip items were stored since the last catch-up with a peer, or 0 if there was none."""
-        row = self._connection.execute(
+        row = self._execute(
             "SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0) - own_seq FROM "
             "peer_cursors"
             " WHERE member_id = ?",
@@ -109,4 +101,4 @@ class PeerTable:
 
     def clear_cursors(self) -> None:
         """Delete all sync cursors. Required after a restore, because gossip that was received may be missing."""
-        self._connection.execute("DELETE FROM peer_cursors")
+        self._execute("DELETE FROM peer_cursors")

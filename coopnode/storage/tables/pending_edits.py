@@ -13,6 +13,7 @@ from itertools import islice
 
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage.meta import MetaTable
+from coopnode.storage.table import Table
 from coopnode.storage.tables.inventory import InventoryTable
 
 PendingEditRow = tuple[str, bytes, bytes | None]
@@ -24,20 +25,20 @@ STAGING_KEY = "staged_edits"
 """Key in `meta`: the progress of `storage.trie.staged_edits`."""
 
 
-class PendingEditTable:
+class PendingEditTable(Table):
     """Access to the `draft_edits` and `pending_edits` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+        super().__init__(connection)
         self._inventory = InventoryTable(connection)
 
     def begin_draft(self) -> None:
         """Start collecting the catalog records of a new import, discarding any left by an interrupted one."""
-        self._db.execute("DELETE FROM draft_edits")
+        self._execute("DELETE FROM draft_edits")
 
     def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
         """Append catalog records to those collected by the running import."""
-        self._db.executemany(
+        self._execute_many(
             "INSERT INTO draft_edits VALUES (?, ?, ?, ?)",
             [(collection, _sha256(key).digest(), key, value) for collection, key, value in rows],
         )
@@ -47,14 +48,14 @@ class PendingEditTable:
 
         Rows with the same key are in insertion order.
         """
-        yield from self._db.execute(
+        yield from self._execute(
             "SELECT /* many */ key_hash, key, value FROM draft_edits WHERE collection = ? ORDER BY key_hash, rowid",
             (collection,),
         )
 
     def get_draft_values(self, collection: str, keys: Container[bytes]) -> dict[bytes, bytes]:
         """Return the values that the running import has produced for the catalog records in *keys*."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT /* many */ key, value FROM draft_edits WHERE collection = ? ORDER BY rowid", (collection,)
         )
         return {key: value for key, value in rows if key in keys and value is not None}
@@ -67,7 +68,7 @@ class PendingEditTable:
         remaining, is_late = iter(rows), int(MetaTable(self._db).get(STAGING_KEY) is not None)
         while batch := list(islice(remaining, BATCH_ROWS)):
             withheld = self._inventory.apply_edits(batch)
-            self._db.executemany(
+            self._execute_many(
                 "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?, ?)",
                 [
                     (collection, _sha256(key).digest(), key, value, is_late)
@@ -78,39 +79,39 @@ class PendingEditTable:
 
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""
-        return int(self._db.execute("SELECT count(*) FROM pending_edits").fetchone()[0])
+        return int(self._execute("SELECT count(*) FROM pending_edits").fetchone()[0])
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
         """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
-        row = self._db.execute(
+        row = self._execute(
             "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _sha256(key).digest())
         ).fetchone()
         return (False, None) if row is None else (True, row[0])
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
         """Return all unpublished edits to one collection (record type) of this member's catalog."""
-        return dict(self._db.execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
+        return dict(self._execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
 
     def has_edits(self, collection: str) -> bool:
         """Return whether a collection has unpublished edits."""
         sql = "SELECT 1 FROM pending_edits WHERE collection = ? LIMIT 1"
-        return self._db.execute(sql, (collection,)).fetchone() is not None
+        return self._exists(sql, (collection,))
 
     def count_edits(self, collection: str) -> int:
         """Return the number of unpublished edits in one collection."""
         return int(
-            self._db.execute("SELECT count(*) FROM pending_edits WHERE collection = ?", (collection,)).fetchone()[0]
+            self._execute("SELECT count(*) FROM pending_edits WHERE collection = ?", (collection,)).fetchone()[0]
         )
 
     def list_range(self, collection: str, low: bytes, high: bytes) -> list[tuple[bytes, bytes, bytes | None]]:
         """Return (key hash, key, value) of the unpublished edits with key hashes from *low* to *high*, in order."""
         sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?"
-        return self._db.execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
+        return self._execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
 
     def iter_keys(self, collection: str) -> Iterator[bytes]:
         """Yield the keys of the records in *collection* that have an unpublished edit, ordered by key hash."""
         sql = "SELECT /* many */ key FROM pending_edits WHERE collection = ? ORDER BY key_hash"
-        yield from (row[0] for row in self._db.execute(sql, (collection,)))
+        yield from (row[0] for row in self._execute(sql, (collection,)))
 
     def iter_batches(self, staged: Container[str] = ()) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
         """Yield the pending catalog edits as (collection, changes), by key hash, in batches of at most `BATCH_ROWS`.
@@ -118,10 +119,10 @@ class PendingEditTable:
         Batches end at Merkle subtree boundaries, so each storage chunk is written once and memory use stays constant.
         Of the *staged* collections, only the late edits are yielded.
         """
-        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM pending_edits ORDER BY 1").fetchall():
+        for (collection,) in self._execute("SELECT DISTINCT collection FROM pending_edits ORDER BY 1").fetchall():
             after = b""
             while True:
-                rows = self._db.execute(
+                rows = self._execute(
                     "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash > ?"
                     " AND is_late >= ? ORDER BY key_hash LIMIT ?",
                     (collection, after, int(collection in staged), BATCH_ROWS),
@@ -136,11 +137,11 @@ class PendingEditTable:
     def iter_all(self) -> Iterator[PendingEditRow]:
         """Yield all unpublished catalog records (pending edits and a running import) in arbitrary order."""
         for table in ("pending_edits", "draft_edits"):
-            yield from self._db.execute(f"SELECT /* many */ collection, key, value FROM {table}")
+            yield from self._execute(f"SELECT /* many */ collection, key, value FROM {table}")
 
     def clear(self) -> None:
         """Delete all pending catalog edits after they have been published."""
-        self._db.execute("DELETE FROM pending_edits")
+        self._execute("DELETE FROM pending_edits")
 
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
+
+from coopnode.storage.table import Table
 
 MAX_RESULTS = 5_000
 
@@ -22,26 +23,23 @@ class PlaceRow(NamedTuple):
     lon_e7: int
 
 
-class PlaceTable:
+class PlaceTable(Table):
     """Access to the `places` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
 
     def add(self, rows: Iterable[PlaceRow]) -> None:
         """Store places. Of rows that differ only in their coordinates, the first is kept."""
-        self._connection.executemany("INSERT INTO places VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING", rows)
+        self._execute_many("INSERT INTO places VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING", rows)
 
     def delete_country(self, country: str) -> None:
         """Delete all places of a country."""
-        self._connection.execute("DELETE FROM places WHERE country = ?", (country,))
+        self._execute("DELETE FROM places WHERE country = ?", (country,))
 
     def find(self, search_keys: Collection[str]) -> list[PlaceRow]:
         """Return up to `MAX_RESULTS` places for each of the keys."""
         sql = "SELECT * FROM places WHERE search_key = ? ORDER BY country, postcode, name, region LIMIT ?"
-        return [PlaceRow(*row) for key in search_keys for row in self._connection.execute(sql, (key, MAX_RESULTS))]
+        return [PlaceRow(*row) for key in search_keys for row in self._execute(sql, (key, MAX_RESULTS))]
 
     def count_postcodes(self) -> dict[str, int]:
         """Return the number of postal codes by country."""
         sql = "SELECT country, count(DISTINCT postcode) FROM places GROUP BY country ORDER BY country"
-        return dict(self._connection.execute(sql).fetchall())
+        return dict(self._execute(sql).fetchall())

@@ -5,21 +5,18 @@ The archive is not gossiped. Members that join later can request it.
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Iterable
 
 from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.storage.table import Table
 
 
-class PollArchiveTable:
+class PollArchiveTable(Table):
     """Access to the `poll_archive` table."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
 
     def add_statements(self, poll_id: bytes, statements: Iterable[SignedStatement]) -> None:
         """Archive a poll's signed proposal, ballots or comments, ignoring duplicates."""
-        self._connection.executemany(
+        self._execute_many(
             "INSERT OR IGNORE INTO poll_archive (poll, kind, member_id, item_id, data) VALUES (?, ?, ?, ?, ?)",
             [
                 (poll_id, statement.kind, statement.member_id, statement.statement_id, statement.signed.to_bytes())
@@ -29,11 +26,12 @@ class PollArchiveTable:
 
     def list_statements(self, poll_id: bytes, kind: str) -> list[bytes]:
         """Return a poll's archived proposal, ballots or comments (by *kind*), encoded and ordered by author."""
-        rows = self._connection.execute(
-            "SELECT data FROM poll_archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id", (poll_id, kind)
+        return self._list(
+            bytes,
+            "SELECT data FROM poll_archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id",
+            (poll_id, kind),
         )
-        return [bytes(row[0]) for row in rows]
 
     def delete_statements(self, poll_id: bytes, kind: str) -> None:
         """Delete a poll's archived statements of one *kind*, such as the ballots of a count that became void."""
-        self._connection.execute("DELETE FROM poll_archive WHERE poll = ? AND kind = ?", (poll_id, kind))
+        self._execute("DELETE FROM poll_archive WHERE poll = ? AND kind = ?", (poll_id, kind))

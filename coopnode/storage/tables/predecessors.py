@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Iterator
 
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage.table import Table
 
 COOP_TABLES = (
     "blocks",
@@ -25,53 +25,47 @@ COOP_TABLES = (
 """Tables whose rows have a meaning only in the co-op in which they were written."""
 
 
-class PredecessorTable:
+class PredecessorTable(Table):
     """Access to the `predecessor_files` and `predecessor_members` tables."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     def add_file(self, path: str, data: bytes) -> None:
         """Archive a file under a new relative path."""
-        self._db.execute("INSERT INTO predecessor_files VALUES (?, ?)", (path, data))
+        self._execute("INSERT INTO predecessor_files VALUES (?, ?)", (path, data))
 
     def list_paths(self) -> list[str]:
         """Return the sorted paths of all archived files."""
-        return [row[0] for row in self._db.execute("SELECT path FROM predecessor_files ORDER BY path")]
+        return self._list(str, "SELECT path FROM predecessor_files ORDER BY path")
 
     def get_file(self, path: str) -> bytes | None:
         """Return an archived file, or None."""
-        row = self._db.execute("SELECT data FROM predecessor_files WHERE path = ?", (path,)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT data FROM predecessor_files WHERE path = ?", (path,))
 
     def save_member(self, member_id: bytes, name: str, state_proof: bytes | None) -> None:
         """Record a member of the co-op that this node is leaving."""
-        self._db.execute("INSERT OR REPLACE INTO predecessor_members VALUES (?, ?, ?)", (member_id, name, state_proof))
+        self._execute("INSERT OR REPLACE INTO predecessor_members VALUES (?, ?, ?)", (member_id, name, state_proof))
 
     def get_member_names(self) -> dict[bytes, str]:
         """Return the names that members had in a predecessor, by member ID."""
-        return {bytes(row[0]): row[1] for row in self._db.execute("SELECT member_id, name FROM predecessor_members")}
+        return {bytes(row[0]): row[1] for row in self._execute("SELECT member_id, name FROM predecessor_members")}
 
     def get_state_proof(self, member_id: bytes) -> bytes | None:
         """Return the proof that a trading partner and this member both belonged to a predecessor, or None."""
         query = "SELECT state_proof FROM predecessor_members WHERE member_id = ?"
-        row = self._db.execute(query, (member_id,)).fetchone()
+        row = self._execute(query, (member_id,)).fetchone()
         return None if row is None or row[0] is None else bytes(row[0])
 
     def list_trading_partners(self) -> set[bytes]:
         """Return the IDs of the members with which this member has orders."""
-        return {bytes(row[0]) for row in self._db.execute("SELECT DISTINCT member_id FROM orders")}
+        return {bytes(row[0]) for row in self._execute("SELECT DISTINCT member_id FROM orders")}
 
     def iter_poll_statements(self) -> Iterator[tuple[bytes, list[bytes]]]:
         """Yield the ID of each archived poll with all of its signed statements."""
         query = "SELECT data FROM poll_archive WHERE poll = ? ORDER BY kind, member_id, item_id"
-        for (poll_id,) in self._db.execute("SELECT DISTINCT poll FROM poll_archive ORDER BY poll").fetchall():
-            yield bytes(poll_id), [bytes(row[0]) for row in self._db.execute(query, (poll_id,))]
+        for (poll_id,) in self._execute("SELECT DISTINCT poll FROM poll_archive ORDER BY poll").fetchall():
+            yield bytes(poll_id), [bytes(row[0]) for row in self._execute(query, (poll_id,))]
 
     def delete_coop_data(self, own_id: bytes) -> None:
         """Delete the current co-op's chain, peers, treasury and gossip, except our own identity and catalog heads."""
         for table in COOP_TABLES:
-            self._db.execute(f"DELETE FROM {table}")
-        self._db.execute(
-            "DELETE FROM gossip_items WHERE member_id <> ? OR kind = ?", (own_id, ItemKind.STATEMENT.value)
-        )
+            self._execute(f"DELETE FROM {table}")
+        self._execute("DELETE FROM gossip_items WHERE member_id <> ? OR kind = ?", (own_id, ItemKind.STATEMENT.value))

@@ -6,7 +6,6 @@ keeps these tables up to date from those records, so that any period can be quer
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import astuple, dataclass, fields
 
@@ -21,6 +20,7 @@ from coopnode.protocol.treasury.sales_reports import (
     TradeKey,
     parse_account_entry,
 )
+from coopnode.storage.table import Table
 
 _TOTAL_COLUMNS = tuple(field.name for field in fields(MemberTotals))
 _BY_KEY = "member_id = ? AND month = ? AND currency = ? AND counterparty = ?"
@@ -39,17 +39,14 @@ class AuditRow:
     """The seller's and the buyer's entry according to the evidence; None while responses are awaited."""
 
 
-class TreasuryTotalsTable:
+class TreasuryTotalsTable(Table):
     """Access to the members' reported accounts, their reconciled totals, discrepancies and audits."""
-
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
 
     # Records as reported by members
 
     def get_roots(self) -> dict[bytes, bytes]:
         """Return, per member, the Merkle root hash of its monthly trade reports as last processed by the treasury."""
-        return dict(self._db.execute("SELECT member_id, root FROM treasury_roots ORDER BY member_id"))
+        return dict(self._execute("SELECT member_id, root FROM treasury_roots ORDER BY member_id"))
 
     def get_member_entries(self, member_id: bytes) -> dict[AccountKey, AccountEntry]:
         """Return all monthly sales and purchase totals that one member has reported to the treasury."""
@@ -65,7 +62,7 @@ class TreasuryTotalsTable:
         return self._select_entries("month BETWEEN ? AND ?", first_month, last_month)
 
     def _select_entries(self, condition: str, *values: object) -> list[tuple[bytes, AccountKey, AccountEntry]]:
-        rows = self._db.execute(
+        rows = self._execute(
             f"SELECT member_id, month, currency, counterparty, entry FROM treasury_accounts WHERE {condition}"
             " ORDER BY month, member_id, currency, counterparty",
             values,
@@ -80,23 +77,23 @@ class TreasuryTotalsTable:
         *root* is the Merkle root hash of the member's reports after the changes, or None to delete the stored hash.
         """
         if root is None:
-            self._db.execute("DELETE FROM treasury_roots WHERE member_id = ?", (member_id,))
+            self._execute("DELETE FROM treasury_roots WHERE member_id = ?", (member_id,))
         else:
-            self._db.execute("INSERT OR REPLACE INTO treasury_roots VALUES (?, ?)", (member_id, root))
+            self._execute("INSERT OR REPLACE INTO treasury_roots VALUES (?, ?)", (member_id, root))
         for account_key, entry in changes.items():
             key = (member_id, account_key.month, account_key.currency, account_key.counterparty)
             if entry is None:
-                self._db.execute(f"DELETE FROM treasury_accounts WHERE {_BY_KEY}", key)
+                self._execute(f"DELETE FROM treasury_accounts WHERE {_BY_KEY}", key)
             else:
                 row = (*key, msgspec.msgpack.encode(entry))
-                self._db.execute("INSERT OR REPLACE INTO treasury_accounts VALUES (?, ?, ?, ?, ?)", row)
+                self._execute("INSERT OR REPLACE INTO treasury_accounts VALUES (?, ?, ?, ?, ?)", row)
 
     # Reconciled totals
 
     def add_totals(self, month: int, deltas: Mapping[tuple[bytes, str], MemberTotals]) -> None:
         """Add *deltas*, keyed by (member ID, currency), to the treasury's trade totals for a month."""
         assignments = ", ".join(f"{column} = treasury_totals.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
-        self._db.executemany(
+        self._execute_many(
             "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             f" ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",
             [(month, member_id, currency, *astuple(totals)) for (member_id, currency), totals in deltas.items()],
@@ -123,7 +120,7 @@ class TreasuryTotalsTable:
         return self._select_totals("month BETWEEN ? AND ?", first_month, last_month)
 
     def _select_totals(self, condition: str, *values: int | bytes) -> list[MonthlyTotalsRow]:
-        rows = self._db.execute(
+        rows = self._execute(
             f"SELECT month, member_id, currency, {', '.join(_TOTAL_COLUMNS)} FROM treasury_totals WHERE {condition}"
             " ORDER BY month, member_id, currency",
             values,
@@ -135,11 +132,11 @@ class TreasuryTotalsTable:
         sql = "INSERT OR IGNORE INTO treasury_discrepancies VALUES (?, ?, ?, ?)"
         if not is_discrepant:
             sql = "DELETE FROM treasury_discrepancies WHERE month = ? AND currency = ? AND seller = ? AND buyer = ?"
-        self._db.executemany(sql, list(trades))
+        self._execute_many(sql, list(trades))
 
     def list_discrepancies(self, first_month: int, last_month: int) -> list[TradeKey]:
         """Return the trades in a range of months for which seller and buyer report different figures."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT month, currency, seller, buyer FROM treasury_discrepancies WHERE month BETWEEN ? AND ?"
             " ORDER BY month, currency, seller, buyer",
             (first_month, last_month),
@@ -151,7 +148,7 @@ class TreasuryTotalsTable:
     def save_audit(self, audit: AuditRow) -> None:
         """Insert or replace the audit of a trade."""
         proven = None if audit.proven is None else encode([entry.to_value() for entry in audit.proven])
-        self._db.execute(
+        self._execute(
             "INSERT OR REPLACE INTO treasury_audits VALUES (?, ?, ?, ?, ?, ?, ?)",
             (*audit.trade, audit.audit_id, audit.deadline_ms, proven),
         )
@@ -159,7 +156,7 @@ class TreasuryTotalsTable:
     def get_audits(self) -> dict[TradeKey, AuditRow]:
         """Return all audits by trade."""
         audits = {}
-        for month, currency, seller, buyer, audit_id, deadline_ms, data in self._db.execute(
+        for month, currency, seller, buyer, audit_id, deadline_ms, data in self._execute(
             "SELECT * FROM treasury_audits ORDER BY month, currency, seller, buyer"
         ):
             trade = month, currency, bytes(seller), bytes(buyer)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import astuple, dataclass
+
+from coopnode.storage.table import Table
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,35 +43,30 @@ class PasskeyRow:
     """When the last accepted challenge was issued."""
 
 
-class PasskeyTable:
+class PasskeyTable(Table):
     """Access to the passkeys of one kind of user."""
 
     _passkey_table: str
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
-
     def save_passkey(self, passkey: PasskeyRow) -> None:
         """Insert or replace a passkey."""
-        self._db.execute(f"INSERT OR REPLACE INTO {self._passkey_table} VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(passkey))
+        self._execute(f"INSERT OR REPLACE INTO {self._passkey_table} VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(passkey))
 
     def get_passkey(self, credential_id: bytes) -> PasskeyRow | None:
         """Return the passkey with this ID, or None."""
-        row = self._db.execute(
-            f"SELECT * FROM {self._passkey_table} WHERE credential_id = ?", (credential_id,)
-        ).fetchone()
-        return None if row is None else PasskeyRow(*row)
+        return self._get(PasskeyRow, f"SELECT * FROM {self._passkey_table} WHERE credential_id = ?", (credential_id,))
 
     def list_passkeys(self, user_id: int) -> list[PasskeyRow]:
         """Return a user's passkeys, by label."""
-        rows = self._db.execute(
-            f"SELECT * FROM {self._passkey_table} WHERE user_id = ? ORDER BY label, credential_id", (user_id,)
+        return self._list(
+            PasskeyRow,
+            f"SELECT * FROM {self._passkey_table} WHERE user_id = ? ORDER BY label, credential_id",
+            (user_id,),
         )
-        return [PasskeyRow(*row) for row in rows]
 
     def delete_passkey(self, user_id: int, credential_id: bytes) -> None:
         """Delete a passkey if it belongs to this user."""
-        self._db.execute(
+        self._execute(
             f"DELETE FROM {self._passkey_table} WHERE user_id = ? AND credential_id = ?", (user_id, credential_id)
         )
 
@@ -83,12 +79,12 @@ class UserTable(PasskeyTable):
     def add(self, user_id: int, username: str, role: str, *, can_vote: bool) -> UserRow:
         """Store a new user without credentials."""
         row = (user_id, username, role, int(can_vote), b"")
-        self._db.execute("INSERT INTO users VALUES (?, ?, ?, ?, 0, '', ?, 0, '', 0)", row)
+        self._execute("INSERT INTO users VALUES (?, ?, ?, ?, 0, '', ?, 0, '', 0)", row)
         return self._select("WHERE id = ?", user_id)[0]
 
     def update(self, user: UserRow) -> None:
         """Overwrite everything but a user's name."""
-        self._db.execute(
+        self._execute(
             "UPDATE users SET role = ?, can_vote = ?, is_disabled = ?, password_hash = ?, totp_secret = ?, "
             "totp_step = ?, recovery_codes = ?, last_login_ms = ? WHERE id = ?",
             (user.role, int(user.can_vote), int(user.is_disabled), *astuple(user)[5:], user.user_id),
@@ -96,7 +92,7 @@ class UserTable(PasskeyTable):
 
     def record_login(self, user_id: int, now_ms: int) -> None:
         """Set the time of a user's last login."""
-        self._db.execute("UPDATE users SET last_login_ms = ? WHERE id = ?", (now_ms, user_id))
+        self._execute("UPDATE users SET last_login_ms = ? WHERE id = ?", (now_ms, user_id))
 
     def get(self, user_id: int) -> UserRow | None:
         """Return the user with this ID, or None."""
@@ -112,9 +108,9 @@ class UserTable(PasskeyTable):
 
     def delete(self, user_id: int) -> None:
         """Delete a user and their passkeys."""
-        self._db.execute("DELETE FROM passkeys WHERE user_id = ?", (user_id,))
-        self._db.execute("DELETE FROM users WHERE id = ?", (user_id,))
+        self._execute("DELETE FROM passkeys WHERE user_id = ?", (user_id,))
+        self._execute("DELETE FROM users WHERE id = ?", (user_id,))
 
     def _select(self, clause: str, *parameters: object) -> list[UserRow]:
-        rows = self._db.execute(f"SELECT * FROM users {clause}", parameters)
+        rows = self._execute(f"SELECT * FROM users {clause}", parameters)
         return [UserRow(row[0], row[1], row[2], bool(row[3]), bool(row[4]), *row[5:]) for row in rows]

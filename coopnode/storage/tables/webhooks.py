@@ -12,6 +12,7 @@ from functools import partial
 
 import msgspec
 
+from coopnode.storage.table import Table
 from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
 
 WEBHOOK_JOB = "webhook"
@@ -54,26 +55,26 @@ def decode_event(job: JobRow) -> WebhookEvent:
     return msgspec.json.decode(job.payload, type=WebhookEvent)
 
 
-class WebhookTable:
+class WebhookTable(Table):
     """Access to the `webhook_endpoints` table and its jobs."""
 
     def __init__(self, connection: sqlite3.Connection, jobs: JobTable) -> None:
-        self._db, self._jobs = connection, jobs
+        super().__init__(connection)
+        self._jobs = jobs
 
     # Endpoints
 
     def save_endpoint(self, endpoint: WebhookEndpointRow) -> None:
         """Insert or replace an endpoint."""
-        self._db.execute("INSERT OR REPLACE INTO webhook_endpoints VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(endpoint))
+        self._execute("INSERT OR REPLACE INTO webhook_endpoints VALUES (?, ?, ?, ?, ?, ?, ?)", astuple(endpoint))
 
     def get_endpoint(self, name: str) -> WebhookEndpointRow | None:
         """Return an endpoint, or None."""
-        row = self._db.execute("SELECT * FROM webhook_endpoints WHERE name = ?", (name,)).fetchone()
-        return None if row is None else WebhookEndpointRow(*row)
+        return self._get(WebhookEndpointRow, "SELECT * FROM webhook_endpoints WHERE name = ?", (name,))
 
     def list_endpoints(self) -> list[WebhookEndpointRow]:
         """Return all endpoints, sorted by name."""
-        return [WebhookEndpointRow(*row) for row in self._db.execute("SELECT * FROM webhook_endpoints ORDER BY name")]
+        return self._list(WebhookEndpointRow, "SELECT * FROM webhook_endpoints ORDER BY name")
 
     def list_subscribers(self, event_type: str) -> list[str]:
         """Return the names of the endpoints, paused or not, whose filter matches an event type."""
@@ -86,7 +87,7 @@ class WebhookTable:
     def delete_endpoint(self, name: str) -> None:
         """Delete an endpoint with its deliveries."""
         self._jobs.delete(kind=WEBHOOK_JOB, destination=name)
-        self._db.execute("DELETE FROM webhook_endpoints WHERE name = ?", (name,))
+        self._execute("DELETE FROM webhook_endpoints WHERE name = ?", (name,))
 
     # Deliveries
 

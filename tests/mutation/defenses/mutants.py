@@ -55,7 +55,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/catalog/search/documents.py",
         (
-            "decode_record(LISTING, key, value)",
+            "decode_listing(key, value)",
             "msgspec.msgpack.decode(value)",
             "unit/web/shop/test_hostile_catalogs.py::test_invalid_listings_take_no_place_and_are_not_counted",
             "faults/hostile/test_dishonest_member.py::test_node_outlives_signed_mutations",

@@ -57,8 +57,8 @@ class FeedSaleTable(ModuleTable):
         """
         if self.get(reference) is not None:
             return True
-        self._db.execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
-        self._db.execute(
+        self._execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
+        self._execute(
             "INSERT INTO feed_sales SELECT ?, feed, remote_id, ?, ?, ?, ?, 'pending', 0, '', NULL FROM feed_records"
             " WHERE collection = 'listing' AND key = ?",
             (reference, sku, location, quantity_change, now_ms, sku.encode()),
@@ -69,12 +69,12 @@ class FeedSaleTable(ModuleTable):
 
     def get(self, reference: str) -> FeedSaleRow | None:
         """Return the sale with this reference (idempotency key), or None."""
-        row = self._db.execute("SELECT * FROM feed_sales WHERE reference = ?", (reference,)).fetchone()
+        row = self._execute("SELECT * FROM feed_sales WHERE reference = ?", (reference,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def update(self, sale: FeedSaleRow) -> None:
         """Record the result of an attempt to report a sale to the external system."""
-        self._db.execute(
+        self._execute(
             "UPDATE feed_sales SET status = ?, settled_ms = ?, remaining_stock = ?, last_error = ? WHERE reference = ?",
             (sale.status, sale.settled_ms, sale.remaining_stock, encode_error(sale.last_error), sale.reference),
         )
@@ -84,7 +84,7 @@ class FeedSaleTable(ModuleTable):
 
         A feed is included once one of its sales has failed at least *min_attempts* times.
         """
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT destination, count(*), max(cause) FROM jobs WHERE kind = ?"
             " GROUP BY destination HAVING max(attempts) >= ? ORDER BY destination",
             (WRITEBACK_JOB, min_attempts),
@@ -96,7 +96,7 @@ class FeedSaleTable(ModuleTable):
 
         Stock figures read from that system at that time may not include them.
         """
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'pending' OR (status = 'reported' AND "
             "settled_ms > ?))",
             (feed_name, since_ms),
@@ -105,7 +105,7 @@ class FeedSaleTable(ModuleTable):
 
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
         """Return the latest sales of an import feed's listings, newest first."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT * FROM feed_sales WHERE feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?",
             (feed_name, limit),
         )

@@ -24,17 +24,16 @@ class ReorderRuleTable(ModuleTable):
     def save(self, rule: ReorderRuleRow) -> None:
         """Insert or replace the reorder rule for a SKU."""
         row = (rule.sku, rule.reorder_point_milli, rule.line)
-        self._db.execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
+        self._execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
 
     def get(self, sku: str) -> ReorderRuleRow | None:
         """Return the reorder rule for a SKU, or None."""
-        row = self._db.execute("SELECT * FROM reorder_rules WHERE sku = ?", (sku,)).fetchone()
-        return None if row is None else ReorderRuleRow(*row)
+        return self._get(ReorderRuleRow, "SELECT * FROM reorder_rules WHERE sku = ?", (sku,))
 
     def list_all(self) -> list[ReorderRuleRow]:
         """Return all reorder rules, sorted by SKU."""
-        return [ReorderRuleRow(*row) for row in self._db.execute("SELECT * FROM reorder_rules ORDER BY sku")]
+        return self._list(ReorderRuleRow, "SELECT * FROM reorder_rules ORDER BY sku")
 
     def delete(self, sku: str) -> bool:
         """Delete the reorder rule for a SKU and return whether it existed."""
-        return self._db.execute("DELETE FROM reorder_rules WHERE sku = ?", (sku,)).rowcount > 0
+        return self._execute("DELETE FROM reorder_rules WHERE sku = ?", (sku,)).rowcount > 0

@@ -54,7 +54,7 @@ class PriceListTable(ModuleTable):
         return self._select("id IN (SELECT list_id FROM price_list_customers WHERE customer_id = ?)", customer_id)
 
     def _select(self, condition: str, *values: object) -> list[PriceListRow]:
-        rows = self._db.execute(f"SELECT * FROM price_lists WHERE {condition} ORDER BY seller, name", values)
+        rows = self._execute(f"SELECT * FROM price_lists WHERE {condition} ORDER BY seller, name", values)
         return [
             PriceListRow(list_id, seller, name, version, currency, None if gross is None else bool(gross), count)
             for list_id, seller, name, version, currency, gross, count in rows
@@ -71,14 +71,14 @@ class PriceListTable(ModuleTable):
     ) -> PriceListRow:
         """Create a price list, or replace its lines and keep its customers."""
         previous = self.get(seller, name)
-        next_id = self._db.execute("SELECT coalesce(max(id), 0) + 1 FROM price_lists").fetchone()[0]
+        next_id = self._execute("SELECT coalesce(max(id), 0) + 1 FROM price_lists").fetchone()[0]
         list_id = next_id if previous is None else previous.list_id
-        self._db.execute(
+        self._execute(
             "INSERT OR REPLACE INTO price_lists VALUES (?, ?, ?, ?, ?, ?, ?)",
             (list_id, seller, name, version, currency, None if tax_included is None else int(tax_included), len(lines)),
         )
-        self._db.execute("DELETE FROM price_list_lines WHERE list_id = ?", (list_id,))
-        self._db.executemany(
+        self._execute("DELETE FROM price_list_lines WHERE list_id = ?", (list_id,))
+        self._execute_many(
             "INSERT INTO price_list_lines VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             ((list_id, position, line.part_number.casefold(), *_to_row(line)) for position, line in enumerate(lines)),
         )
@@ -86,20 +86,20 @@ class PriceListTable(ModuleTable):
 
     def delete(self, list_id: int) -> None:
         """Delete a price list with its lines and customers."""
-        self._db.execute("DELETE FROM price_lists WHERE id = ?", (list_id,))
+        self._execute("DELETE FROM price_lists WHERE id = ?", (list_id,))
         for table in ("price_list_lines", "price_list_customers"):
-            self._db.execute(f"DELETE FROM {table} WHERE list_id = ?", (list_id,))
+            self._execute(f"DELETE FROM {table} WHERE list_id = ?", (list_id,))
 
     # Lines
 
     def list_lines(self, list_id: int, offset: int = 0, limit: int = MAX_PRICE_LINES) -> list[PriceLine]:
         """Return a range of a list's lines, in their original order."""
         sql = f"SELECT {_LINE_COLUMNS} FROM price_list_lines WHERE list_id = ? AND position >= ? ORDER BY position"
-        return list(map(_to_line, self._db.execute(f"{sql} LIMIT ?", (list_id, offset, limit))))
+        return list(map(_to_line, self._execute(f"{sql} LIMIT ?", (list_id, offset, limit))))
 
     def find_lines(self, list_id: int, sku: str) -> dict[int, PriceLine]:
         """Return the lines for a SKU by position. The SKU "" gives the lines that are not limited to one."""
-        rows = self._db.execute(
+        rows = self._execute(
             f"SELECT position, {_LINE_COLUMNS} FROM price_list_lines WHERE list_id = ? AND sku = ?"
             " ORDER BY sku, position LIMIT ?",
             (list_id, sku, MAX_LINES_PER_SKU),
@@ -108,7 +108,7 @@ class PriceListTable(ModuleTable):
 
     def find_skus(self, list_id: int, part_number: str) -> list[str]:
         """Return the SKUs that have a customer's part number, ignoring case."""
-        rows = self._db.execute(
+        rows = self._execute(
             "SELECT sku FROM price_list_lines WHERE list_id = ? AND part_key = ? AND part_key <> '' LIMIT ?",
             (list_id, part_number.casefold(), MAX_LINES_PER_SKU),
         )
@@ -119,12 +119,12 @@ class PriceListTable(ModuleTable):
     def list_customers(self, list_id: int) -> list[bytes]:
         """Return the sorted IDs of the customers that a list names."""
         sql = "SELECT customer_id FROM price_list_customers WHERE list_id = ? ORDER BY customer_id"
-        return [row[0] for row in self._db.execute(sql, (list_id,))]
+        return [row[0] for row in self._execute(sql, (list_id,))]
 
     def set_customers(self, list_id: int, customer_ids: Iterable[bytes]) -> None:
         """Replace the customers that a list names."""
-        self._db.execute("DELETE FROM price_list_customers WHERE list_id = ?", (list_id,))
-        self._db.executemany(
+        self._execute("DELETE FROM price_list_customers WHERE list_id = ?", (list_id,))
+        self._execute_many(
             "INSERT INTO price_list_customers VALUES (?, ?)",
             ((customer_id, list_id) for customer_id in sorted(set(customer_ids))),
         )
@@ -133,22 +133,20 @@ class PriceListTable(ModuleTable):
 
     def add_message(self, seller: bytes, home: bytes, name: str, message: PriceListMessageRow, size: int) -> None:
         """Record that a message of *size* bytes from a seller to a home node is stored."""
-        self._db.execute(
-            "INSERT INTO price_list_messages VALUES (?, ?, ?, ?, ?, ?)", (seller, name, home, *message, size)
-        )
+        self._execute("INSERT INTO price_list_messages VALUES (?, ?, ?, ?, ?, ?)", (seller, name, home, *message, size))
 
     def list_messages(self, seller: bytes, home: bytes, name: str) -> list[PriceListMessageRow]:
         """Return the stored messages of one list between two members, oldest first."""
-        rows = self._db.execute(
+        return self._list(
+            PriceListMessageRow,
             "SELECT revision, part FROM price_list_messages WHERE seller = ? AND name = ? AND home = ?"
             " ORDER BY revision, part",
             (seller, name, home),
         )
-        return [PriceListMessageRow(*row) for row in rows]
 
     def delete_message(self, seller: bytes, home: bytes, name: str, message: PriceListMessageRow) -> None:
         """Record that a message is no longer stored."""
-        self._db.execute(
+        self._execute(
             "DELETE FROM price_list_messages WHERE seller = ? AND name = ? AND home = ? AND revision = ? AND part = ?",
             (seller, name, home, *message),
         )
@@ -156,12 +154,12 @@ class PriceListTable(ModuleTable):
     def list_homes(self, seller: bytes, name: str) -> list[bytes]:
         """Return the members to whom a list has ever been sent."""
         sql = "SELECT DISTINCT home FROM price_list_messages WHERE seller = ? AND name = ? ORDER BY home"
-        return [row[0] for row in self._db.execute(sql, (seller, name))]
+        return [row[0] for row in self._execute(sql, (seller, name))]
 
     def get_message_bytes(self, seller: bytes) -> int:
         """Return the total size of a seller's stored messages."""
         sql = "SELECT coalesce(sum(size), 0) FROM price_list_messages WHERE seller = ?"
-        return int(self._db.execute(sql, (seller,)).fetchone()[0])
+        return int(self._execute(sql, (seller,)).fetchone()[0])
 
 
 def _to_row(line: PriceLine) -> tuple[object, ...]:

@@ -1,0 +1,33 @@
+"""The base class of table accessors."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, TypeVar
+
+RowT = TypeVar("RowT")
+
+
+class Table:
+    """Runs SQL on one connection. A *row_type* is called with a row's columns, so `int` suits a single column."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def _execute(self, sql: str, values: Any = ()) -> sqlite3.Cursor:
+        return self._db.execute(sql, values)
+
+    def _execute_many(self, sql: str, rows: Iterable[Sequence[Any]]) -> None:
+        self._db.executemany(sql, rows)
+
+    def _get(self, row_type: Callable[..., RowT], sql: str, values: Any = ()) -> RowT | None:
+        """Return the first row of a query, or None."""
+        row = self._db.execute(sql, values).fetchone()
+        return None if row is None else row_type(*row)
+
+    def _list(self, row_type: Callable[..., RowT], sql: str, values: Any = ()) -> list[RowT]:
+        return [row_type(*row) for row in self._db.execute(sql, values)]
+
+    def _exists(self, sql: str, values: Any = ()) -> bool:
+        return self._db.execute(sql, values).fetchone() is not None
