@@ -11,7 +11,7 @@ import re
 from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.modules.stripe import account as stripe_account
+from coopnode.modules.stripe import account
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
@@ -27,27 +27,27 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def handle_stripe_webhook(request: web.Request) -> web.Response:
         """Verify a Stripe event and have the order that it concerns checked with Stripe."""
-        account = await node.read(stripe_account.load_credentials, node.context)
-        if account is None or not account.webhook_secret:
+        credentials = await node.read(account.load_credentials, node.context)
+        if credentials is None or not credentials.webhook_secret:
             raise NotFoundError("Page not found.")
         body, signature = await read_body(request), request.headers.get("Stripe-Signature", "")
-        order_id = await asyncio.to_thread(_verify_stripe_event, body, signature, account.webhook_secret)
+        order_id = await asyncio.to_thread(_verify_stripe_event, body, signature, credentials.webhook_secret)
         if order_id is None:
             raise NodeError("Invalid or expired signature. Check the webhook's signing secret.", status=401)
 
         def request_check(tx: Transaction) -> None:
             mailbox = MessageBox(tx, node.context)
             if tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
-                stripe_account.request_check(mailbox, bytes.fromhex(order_id))
+                account.request_check(mailbox, bytes.fromhex(order_id))
 
         if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops
             await node.run_action(request_check)
         return web.Response(status=204)
 
-    return [web.post(stripe_account.WEBHOOK_PATH, handle_stripe_webhook)]
+    return [web.post(account.WEBHOOK_PATH, handle_stripe_webhook)]
 
 
 def _verify_stripe_event(body: bytes, signature: str, secret: str) -> str | None:
-    from coopnode.modules.stripe import gateway as stripe_gateway
+    from coopnode.modules.stripe import gateway
 
-    return stripe_gateway.verify_webhook(body, signature, secret)
+    return gateway.verify_webhook(body, signature, secret)

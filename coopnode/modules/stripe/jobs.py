@@ -23,7 +23,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
-from coopnode.modules.stripe import account as stripe_account
+from coopnode.modules.stripe import account
 from coopnode.modules.stripe.account import STRIPE_JOB, PaymentTask, StripeFailure, update_task
 from coopnode.modules.stripe.models import (
     CheckoutSession,
@@ -66,11 +66,11 @@ class StripeReconciler:
 
     async def run_job(self, job: JobRow) -> JobResult:
         """Check an order, and return when to do so again."""
-        task, cause = stripe_account.decode_task(job), None
+        task, cause = account.decode_task(job), None
         try:
             sessions, is_waiting = await self._reconcile(task)
         except (StripeCallError, NodeError) as failure:
-            sessions, is_waiting, cause = [], True, stripe_account.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
+            sessions, is_waiting, cause = [], True, account.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
         now_ms = self._host.context.env.now_ms()
         age_ms = now_ms - task.changed_ms
         if is_waiting:
@@ -190,7 +190,7 @@ class StripeReconciler:
         return (self._host.context.config.public_url.rstrip("/") or self._host.url) + RETURN_PATH
 
     async def _connect(self) -> StripeGateway:
-        credentials = await self._host.read(lambda tx: stripe_account.load_credentials(tx, self._host.context))
+        credentials = await self._host.read(lambda tx: account.load_credentials(tx, self._host.context))
         if credentials is None:
             raise StripeCallError(StripeFailure.UNAUTHORIZED)
         try:
@@ -264,18 +264,18 @@ def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[S
         if amount_minor:
             transaction = ReportedTransaction(payment_id, amount_minor, dispute.currency, PaymentKind.STRIPE.value)
             recording.record_payment(mailbox, thread_id, transaction)
-    task, is_open = stripe_account.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
+    task, is_open = account.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
     if is_open or task.refund_error == StripeFailure.DISPUTED:
         update_task(mailbox, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
 
 
 def _stop_checking(tx: Transaction, job: JobRow) -> None:
     tx.jobs.delete(job_id=job.job_id, revision=job.revision)
-    stripe_account.delete_unused_credentials(tx)
+    account.delete_unused_credentials(tx)
 
 
 def _discard(tx: Transaction, _context: NodeContext, job: JobRow) -> None:
-    if stripe_account.decode_task(job).refund_key:
+    if account.decode_task(job).refund_key:
         raise NodeError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
     _stop_checking(tx, job)
 
