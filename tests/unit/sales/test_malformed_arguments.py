@@ -22,6 +22,7 @@ from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.legal import operations as legal_operations
 from coopnode.sales.orders import pick_list
 from coopnode.sales.payments import operations as payment_operations
+from coopnode.sales.shipping import delivery_day_operations
 from coopnode.sales.taxes import operations as tax_operations
 from tests.support.rpc import rpc
 from tests.unit.modules.trade_accounts.trade_environment import set_terms
@@ -38,6 +39,7 @@ PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
     for module in (
         pick_list,
+        delivery_day_operations,
         amendment_operations,
         customer_operations,
         discount_operations,
