@@ -81,7 +81,7 @@ async def test_two_nodes_trade_and_vote(start_bare_shops: StartShops, browser: B
     assert mill.rpc("feature.list") == mill.cli_json("feature", "list") == {"features": []}
     create_coop(shops)
 
-    (tmp_path / "stock.csv").write_text("sku,title,price,quantity,tax_rate\nflour,Rye flour,2.50,10,7\n")
+    (tmp_path / "stock.csv").write_text("sku,title,price,quantity,tax_percent\nflour,Rye flour,2.50,10,7\n")
     mill.cli("stock", "import", str(tmp_path / "stock.csv"), "--yes")
     wait_until(lambda: cafe.get("/api/v1/listings?q=rye")["total"], "the listing to be found on the other node")
 
