@@ -46,6 +46,8 @@ class MenuEntry(NamedTuple):
     label: Message
     path: str
     permission: str
+    is_for_others_records: bool = False
+    """Whether to show it as soon as the module is active, because it leads to what other members have published."""
 
 
 @dataclass(frozen=True, eq=False)

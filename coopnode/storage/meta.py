@@ -10,11 +10,11 @@ from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
 _CORE_TABLES = re.compile(
     r"meta|gossip_items|equivocation_evidence|streams|collections|chunks?(_\w+)?|recent_records|deltas|blocks|peer_\w+"
     r"|rejections|\w+_edits|poll_archive|teller_terms|state_snapshot|predecessor_\w+|users|passkeys|sessions"
-    r"|login_links|audit_log|feeds?(_\w+)?|import_\w+|inventory_index|unpublished_listings|messaging_keys|places"
+    r"|login_links|audit_log|module_states|import_\w+|inventory_index|unpublished_listings|messaging_keys|places"
     r"|treasury_roots|jobs"
 )
-"""The tables that a node fills without trading. A table that is not named here counts as a feature's, which is safe."""
-_HAS_FEATURE_DATA_SQL = "SELECT " + " OR ".join(
+"""The tables that a node fills without trading. A table that is not named here counts as sales data, which is safe."""
+_HAS_SALES_DATA_SQL = "SELECT " + " OR ".join(
     f"EXISTS (SELECT 1 FROM {table})"
     for table in re.findall(r"CREATE TABLE (\w+)", INITIAL_SCHEMA_SQL)
     if not _CORE_TABLES.fullmatch(table)
@@ -58,9 +58,9 @@ class MetaTable:
         """Store an integer under the metadata key *name*."""
         self.set(name, str(value).encode())
 
-    def has_feature_data(self) -> bool:
-        """Return whether any data about orders, messages, guests or goal rooms is stored."""
-        return bool(self._connection.execute(_HAS_FEATURE_DATA_SQL).fetchone()[0])
+    def has_sales_data(self) -> bool:
+        """Return whether anything about orders, messages or buyers is stored. If not, their code need not be loaded."""
+        return bool(self._connection.execute(_HAS_SALES_DATA_SQL).fetchone()[0])
 
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
         """Count one rejection of data received from a peer. Only the latest *detail* per reason is kept."""

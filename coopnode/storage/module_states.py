@@ -38,6 +38,10 @@ class ModuleStateTable:
         """Return whether the module is active or has been disabled, and so may have data."""
         return self.is_active(module) or (module.name, _DISABLED) in self._load()
 
+    def is_used_only_by_others(self, module: Manifest) -> bool:
+        """Return whether the module is active, but has never been enabled here."""
+        return {state for name, state in self._load() if name == module.name} == {_PUBLISHED}
+
     def enable(self, module: Manifest) -> None:
         """Enable the module. Writes nothing if it is enabled."""
         if not self.is_enabled(module):

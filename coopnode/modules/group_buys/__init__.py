@@ -35,7 +35,11 @@ MODULE = Module(
     operations={"operations": ["group_buy"]},
     commands={"group-buy": Command("cli:group_buy", "Buying", "Split a bulk purchase with other members (group buy).")},
     admin_routes={"admin": ["/admin/group-buys"]},
-    menu=[MenuEntry("purchasing", Message("Group buys"), "/admin/group-buys", "purchasing:read")],
+    menu=[
+        MenuEntry(
+            "purchasing", Message("Group buys"), "/admin/group-buys", "purchasing:read", is_for_others_records=True
+        )
+    ],
     hooks={
         "hooks": ["advance_order", "check_order_event", "list_obligations", "order_changed", "take_over_sale"],
         "jobs": ["run_maintenance"],

@@ -18,7 +18,7 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/orders/*/quote", "/admin/rfqs"]},
     menu=[
         MenuEntry("purchasing", Message("Quotes"), "/admin/rfqs/quotes", "purchasing:read"),
-        MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read"),
+        MenuEntry("purchasing", Message("Requests"), "/admin/rfqs", "purchasing:read", is_for_others_records=True),
     ],
     providers={
         "room_listener": {"rfqs": "handlers:repost_response"},
@@ -30,4 +30,5 @@ MODULE = Module(
     entry_panels=["cart_actions", "company_tabs", "missing_items", "quote_request", "shopping_list"],
     panels=["dashboard_warnings"],
     order_fields=["rfq"],
+    collections=["rfq"],
 )

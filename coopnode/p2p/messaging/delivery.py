@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 
 from coopnode.common.features import Module, get_index, get_modules
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.jobs import set_aside
 from coopnode.core.supervision import contain_errors, idle, waiting
@@ -310,10 +311,14 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
     for kind in get_index("messages"):
         owner = get_message_owner(kind)
-        if tx.modules.was_used(owner) or (not isinstance(owner, Module) and tx.meta.has_feature_data()):
+        if tx.modules.was_used(owner) or (not isinstance(owner, Module) and tx.meta.has_sales_data()):
             with mailbox.isolate(kind):
                 load_message_handler(kind).process_pending(mailbox)
     for name, module in get_modules().items():
+        if tx.modules.is_used_only_by_others(module) and any(
+            own_records.get_own_records(tx, context, collection) for collection in module.collections
+        ):
+            tx.modules.enable(module)  # its records came back from peers after a restore
         if tx.modules.was_used(module):
             with mailbox.isolate(name):
                 run_module_maintenance(mailbox, module)

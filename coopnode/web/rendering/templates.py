@@ -137,11 +137,12 @@ class _ModuleLoader(jinja2.FileSystemLoader):
 
 def _list_module_pages(tx: Transaction, section: str) -> list[tuple[str, str, str]]:
     """Return the enabled modules' (label, path, permission) for a section of the admin menu."""
-    entries = (entry for module in get_modules().values() if tx.modules.is_enabled(module) for entry in module.menu)
     return [
         (i18n.translate_message(entry.label), entry.path, entry.permission)
-        for entry in entries
+        for module in get_modules().values()
+        for entry in module.menu
         if entry.section == section
+        and (tx.modules.is_active(module) if entry.is_for_others_records else tx.modules.is_enabled(module))
     ]
 
 

@@ -8,9 +8,11 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.features import get_modules
+from coopnode.core.own_records import publish_records
 from coopnode.modules.feeds.rpc_schemas import AddFeed, RemoveFeed
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.node.rpc_schemas import EnableFeature, ListFeatures
+from coopnode.p2p.messaging.delivery import run_message_maintenance
 from coopnode.storage import Transaction
 from coopnode.web.rendering import panels
 from coopnode.web.rendering.panels import report_failure
@@ -77,3 +79,10 @@ async def test_failing_panel_leaves_the_rest_of_the_page(
     assert "Part of this page could not be shown." in dashboard
     assert "Open orders" in dashboard
     assert "panel of feeds failed" in caplog.text
+
+
+async def test_recovered_records_enable_their_module(node: RunningNode) -> None:
+    context = node.node.context
+    await node.node.run_action(lambda tx: publish_records(tx, context, [("storefront", b"main", {"name": "Picks"})]))
+    await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
+    assert await list_enabled(node) == ["storefronts"]
