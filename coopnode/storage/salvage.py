@@ -6,12 +6,14 @@ salvaged rows afterwards.
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from coopnode.common.features import get_index, get_modules
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import events
@@ -19,6 +21,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage.database import Transaction
 from coopnode.storage.engines import open_database, open_read_only
 from coopnode.storage.integrity import MODULE_SIGNED_TABLES, iter_signed_rows
+from coopnode.storage.table_layouts import get_table_layouts
 
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
@@ -78,9 +81,19 @@ def pad_truncated_file(path: Path) -> None:
 
 
 def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
-    """Schedule all orders and modules' signed rows for reprocessing, since their derived state may have been lost."""
+    """Schedule all orders and modules' signed rows for reprocessing, since their derived state may have been lost.
+
+    So may the record of which modules are in use. Those with rows or messages are enabled again.
+    """
+    for module in get_modules().values():
+        sql = "".join(path.read_text("utf-8") for path in module.directory.glob("migrations/*.sql"))
+        for name in set(re.findall(r"CREATE TABLE (\w+)", sql)) & get_table_layouts().keys():
+            if tx.connection.execute(f"SELECT 1 FROM {name} LIMIT 1").fetchone():
+                tx.modules.enable(module)
     for row in iter_signed_rows(tx, "messages"):
         message = messages.decode_direct_message(row.data)
+        for owner, _file in get_index("messages").get(message.kind, ()):
+            tx.modules.enable(owner)
         if message.kind == events.ORDER_MESSAGE_KIND:
             tx.orders.defer(message.thread_id, now_ms)
     for table in MODULE_SIGNED_TABLES.load_all():

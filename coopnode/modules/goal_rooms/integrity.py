@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 
-from coopnode.modules.goal_rooms import MODULE
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.protocol.goal_rooms import entry
 from coopnode.storage import Transaction
@@ -19,7 +18,6 @@ def _reprocess(tx: Transaction, now_ms: int) -> None:
     for room_id in tx.table(GoalRoomTable).list_rooms_with_entries():
         tx.table(GoalRoomTable).add_room(room_id, now_ms)
         tx.table(GoalRoomTable).set_delivery_pending(room_id)
-        tx.modules.enable(MODULE)  # that may have been lost too
 
 
 ENTRIES = ModuleSignedTable("entry_id", "payload", _is_intact, _reprocess)

@@ -13,7 +13,7 @@ from coopnode.modules.feeds.rpc_schemas import AddFeed, RemoveFeed
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.node.rpc_schemas import EnableFeature, ListFeatures
 from coopnode.p2p.messaging.delivery import run_message_maintenance
-from coopnode.storage import Transaction
+from coopnode.storage import Transaction, salvage
 from coopnode.web.rendering import panels
 from coopnode.web.rendering.panels import report_failure
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node
@@ -67,6 +67,10 @@ async def test_first_row_enables_a_module_unless_it_is_rolled_back(node: Running
     assert not await node.node.write(store, True)
     assert await node.node.write(store, False)
     assert await list_enabled(node) == ["standing_orders"]
+
+    await node.node.write(lambda tx: tx.connection.execute("DELETE FROM module_states"))
+    await node.node.write(salvage.schedule_reprocessing, 0)
+    assert await list_enabled(node) == ["standing_orders"], "a repair finds the modules in use again"
 
 
 async def test_failing_panel_leaves_the_rest_of_the_page(
