@@ -18,6 +18,7 @@ from coopnode.modules.feeds.rpc_schemas import (
     AddFeed,
     FeedList,
     FeedLog,
+    FeedSaleView,
     FeedView,
     FeedWebhook,
     GetFeedLog,
@@ -160,11 +161,15 @@ async def _accept_changes(node: NodeRuntime, request: AcceptFeedChanges) -> Feed
     return await _get_scheduler(node).run(request.name, FeedTrigger.MANUAL, accept=True)
 
 
+async def _report_feed_sale(node: NodeRuntime, request: ReportFeedSale) -> FeedSaleView:
+    return await _get_scheduler(node).report_sale(request)
+
+
 OPERATIONS = (
     mutation(AddFeed, add_feed, on_node=_add_and_run_feed),
     node_operation(RunFeed, _run_feed),
     node_operation(AcceptFeedChanges, _accept_changes),
-    node_operation(ReportFeedSale, lambda node, request: _get_scheduler(node).report_sale(request)),
+    node_operation(ReportFeedSale, _report_feed_sale),
     query(ListFeeds, list_feeds),
     query(GetFeedLog, get_feed_log),
     query(GetFeedWebhook, get_feed_webhook),

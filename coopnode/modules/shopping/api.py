@@ -171,11 +171,15 @@ def _to_trip_options(
     )
 
 
+async def _match_shopping_list(node: NodeRuntime, request: MatchShoppingList) -> ListMatchResponse:
+    return await ShoppingApi(node).match_for_member(request)
+
+
+async def _plan_shopping_trip(node: NodeRuntime, request: PlanShoppingTrip) -> TripPlanResponse:
+    return await ShoppingApi(node).plan_for_member(request)
+
+
 OPERATIONS = (
-    node_operation(
-        MatchShoppingList, lambda node, request: ShoppingApi(node).match_for_member(request), is_read_only=True
-    ),
-    node_operation(
-        PlanShoppingTrip, lambda node, request: ShoppingApi(node).plan_for_member(request), is_read_only=True
-    ),
+    node_operation(MatchShoppingList, _match_shopping_list, is_read_only=True),
+    node_operation(PlanShoppingTrip, _plan_shopping_trip, is_read_only=True),
 )

@@ -12,6 +12,7 @@ import pytest
 import coopnode.web.control_operations  # noqa: F401 - (imports the requests that need a running node)
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
 from coopnode.node.registry import find_operation, load_operations
+from coopnode.node.runtime import NodeRuntime
 
 OPERATIONS = load_operations()
 OPEN_FIELDS = {
@@ -51,7 +52,10 @@ def find_untyped_fields(node: object, field: str, visited: set[type]) -> Iterato
 def test_handler_returns_the_result_type_of_its_request(name: str) -> None:
     operation = OPERATIONS[name]
     result_type = get_result_type(operation.request_type)
-    assert get_type_hints(operation.handler or operation.on_node)["return"] == result_type
+    assert (
+        get_type_hints(operation.handler or operation.on_node, localns={"NodeRuntime": NodeRuntime})["return"]
+        == result_type
+    )
 
 
 def test_operation_names_are_unique() -> None:

@@ -147,7 +147,7 @@ def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -
 
 
 def test_guest_can_write_testimonials_except_for_their_host(room_env: RoomEnvironment) -> None:
-    view, _ = room_env.net["bakery"].context.write(
+    view = room_env.net["bakery"].context.write(
         create_guest_room,
         room_env.net["bakery"].context,
         name="Gil",

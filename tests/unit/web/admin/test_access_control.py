@@ -103,6 +103,7 @@ ACCESS = {
     "/admin/moderation": ("OM", "OM"),
     "/admin/moderation/hold": ("", "V"),
     # Settings
+    "/admin/features": ("OM", "OM"),
     "/admin/jobs": ("OM", "OM"),
     "/admin/jobs/discard": ("", "O"),
     "/admin/health": ("OM", "OM"),
