@@ -193,12 +193,12 @@ def test_passphrase_prompt_does_not_echo(tmp_path: Path) -> None:
 
 
 @pytest.mark.on_file
-@pytest.mark.parametrize("baseline", ["v001_baseline", "v001_baseline_0123abcd"])
+@pytest.mark.parametrize("baseline", ["v001_baseline", "v001_baseline_0123abcd", "other.v001_baseline_0123abcd"])
 def test_database_with_another_baseline_is_refused_and_not_repaired(tmp_path: Path, baseline: str) -> None:
     node = NodeCli(tmp_path).init_node()
     (path,) = tmp_path.rglob("node.db")
     with closing(sqlite3.connect(path)) as connection, connection:
-        connection.execute("UPDATE _sqlite_migrations SET name = ?", (baseline,))
+        connection.execute("UPDATE _sqlite_migrations SET name = ? WHERE name LIKE 'v001%'", (baseline,))
         connection.execute("DROP TABLE jobs")
     before = path.read_bytes()
     for command in (["status"], ["run"], ["doctor", "--repair"]):

@@ -22,9 +22,11 @@ from coopnode.modules.feeds.operations import get_feed_log
 from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger
 from coopnode.modules.feeds.scheduler import FeedScheduler
+from coopnode.modules.feeds.service import FeedService
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleRow, FeedSaleStatus, FeedSaleTable
 from coopnode.node.job_runner import JobRunner
+from coopnode.node.module_services import ModuleServices
 from coopnode.node.registry import get_job_kind
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, decode_record
@@ -51,7 +53,8 @@ class FeedHarness:
 
     def __post_init__(self) -> None:
         self.client = FeedHttpClient(self._sleep)
-        self.scheduler = self.feeds = FeedScheduler(cast(NodeHost, self), self.client)
+        self.services = ModuleServices(cast("Any", self))
+        self.scheduler = self.services.get(FeedService).scheduler = FeedScheduler(cast(NodeHost, self), self.client)
 
     async def _sleep(self, seconds: float) -> None:
         self.waited_s.append(seconds)
