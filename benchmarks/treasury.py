@@ -17,6 +17,7 @@ from itertools import pairwise
 from benchmarks.results import BenchmarkResult
 from coopnode.protocol.treasury import refunds, sales_reports
 from coopnode.protocol.treasury.sales import RecognizedSale, compute_fee
+from tests.support.reconciliation import reconcile_accounts
 
 MEMBERS, PARTNERS = 1_000, 20
 """Each member buys from PARTNERS other members."""
@@ -62,7 +63,7 @@ def _measure(count: int) -> tuple[float, ...]:
         for member_id, member_sales in sales_by_member.items()
     }
     timestamps.append(time.process_time())
-    reconciliation = sales_reports.reconcile_accounts(reports)
+    reconciliation = reconcile_accounts(reports)
     timestamps.append(time.process_time())
     assert not reconciliation.discrepancies
     patronage = refunds.compute_patronage(reports, 2026, "EUR", {})

@@ -6,7 +6,7 @@ time. See `audit` for verification.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from weakref import WeakKeyDictionary
@@ -73,10 +73,6 @@ class MinutesCache:
 
     def __init__(self) -> None:
         self._cached: ChainSummary | None = None
-
-    def get_blocks(self, tx: Transaction, context: NodeContext) -> Sequence[BlockSummary]:
-        """Return all finalized blocks, genesis first. Raises NodeError if the node has no co-op."""
-        return self.get_chain(tx, context).blocks
 
     def get_chain(self, tx: Transaction, context: NodeContext) -> ChainSummary:
         """Return the summary of all finalized blocks. Raises NodeError if the node has no co-op."""

@@ -17,6 +17,7 @@ from coopnode.modules.simulator import runner
 from coopnode.modules.simulator.parameters import SimulationParameters, apply_overrides
 from coopnode.modules.simulator.scenarios.chaos import MAX_CONVERGENCE_S
 from tests.faults.suite import GuaranteeResult, SuiteBudget
+from tests.support.scenario_checks import check_scenario
 
 RUNS = 500
 WEEKS = 52
@@ -56,7 +57,7 @@ def run_scenario(parameters: SimulationParameters) -> ScenarioResult:
         ["coopnode simulate --scenario", parameters.scenario, *(f"--{name} {value}" for name, value in overrides)]
     )
     try:
-        metrics, failures = runner.check_scenario(parameters)
+        metrics, failures = check_scenario(parameters)
     except Exception as error:
         return ScenarioResult(command, (f"{type(error).__name__}: {error}",), {})
     return ScenarioResult(command, tuple(failures), metrics["scenario_metrics"])

@@ -15,7 +15,6 @@ from coopnode.catalog.search import documents
 
 _TERM_SET_THRESHOLD = 64
 """For fewer terms, a Boolean query is up to ten times faster than a term set query."""
-Clause = tuple[Occur, Query]
 
 
 def _build_schema() -> tantivy.Schema:

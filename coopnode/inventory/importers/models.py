@@ -13,7 +13,6 @@ from typing import Any, Protocol, TypeAlias, TypeVar
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
 
 PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_included", "base_quantity"})
@@ -91,16 +90,6 @@ class ImportedListing:
 
     For example, a shop's export with an empty description column, `PRICE_FIELDS` or `ALL_FIELDS`.
     """
-
-    def encode_records(self, updated_at_ms: int) -> list[tuple[str, bytes, bytes]]:
-        """Return (collection, key, encoded value) for the listing, if it has a title, and for each stock level.
-
-        Raises ProtocolError if a record is invalid.
-        """
-        key = records.make_listing_key(self.sku)
-        value = records.encode_record(records.LISTING, key, {"title": "-"} | self.listing)
-        listing = [(records.LISTING, key, value)] if "title" in self.listing else []
-        return [*listing, *_encode_stock_records(self.sku, self.stock, updated_at_ms)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -217,18 +206,6 @@ def parse_rows(rows: Iterable[SourceRowT | BadRow], parse: Callable[[SourceRowT]
             yield parse(row)
         except ParseError as error:
             yield row.to_bad_row(error.message)
-
-
-def _encode_stock_records(
-    sku: str, levels: tuple[ImportedStockLevel, ...], updated_at_ms: int
-) -> list[tuple[str, bytes, bytes]]:
-    encoded = []
-    for stock in levels:
-        key = records.make_stock_key(sku, stock.location)
-        encoded.append(
-            (records.STOCK, key, records.encode_record(records.STOCK, key, stock.to_record_fields(updated_at_ms)))
-        )
-    return encoded
 
 
 def describe_row_position(row: int, line: int | None) -> Message:

@@ -86,10 +86,6 @@ class FeedTable(ModuleTable):
         ).fetchone()
         return int(row[0])
 
-    def list_owned_keys(self, name: str, collection: str) -> list[bytes]:
-        """Return the keys of the records of *collection* that a feed owns."""
-        return self._list(bytes, "SELECT key FROM feed_records WHERE feed = ? AND collection = ?", (name, collection))
-
     def remove_foreign_from_draft(self, name: str) -> int:
         """Drop the catalog records that other feeds own from the running import, and return how many were dropped."""
         if self._execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:

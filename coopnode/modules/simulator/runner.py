@@ -161,17 +161,6 @@ def run_simulation(
     return result, cluster
 
 
-def check_scenario(params: SimulationParameters) -> tuple[SimulationMetrics, list[str]]:
-    """Run a scenario without timing it; return its metrics and invariant violations.
-
-    Raises InvalidSimulationError.
-    """
-    get_default_parameters(params.scenario)
-    validate_parameters(params)
-    _, metrics = SCENARIOS[params.scenario].run(params)
-    return metrics, check_invariants({"nodes": params.nodes, **metrics})
-
-
 def measure_scheduler_speed(monotonic_ms: Callable[[], int], events: int = 100_000) -> int:
     """Return the scheduler's throughput in no-op events per second, with 10,000 events queued."""
     scheduler = EventScheduler()

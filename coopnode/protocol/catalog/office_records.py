@@ -25,8 +25,6 @@ BRAND, BRAND_LICENSE = "brand", "brand-license"
 """Collections of the co-op's brands and of the licenses to use them."""
 STEWARD = "steward"
 """The elected office whose holders publish the co-op's brands and their licenses, and can place interim holds."""
-PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, BRAND_LICENSE})
-"""Collections that every node shows publicly."""
 OfficeTerm = tuple[int, int]
 """Start and end of a term of office, in milliseconds."""
 

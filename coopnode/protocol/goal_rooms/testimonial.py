@@ -23,7 +23,6 @@ from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_METRICS, MAX_NAME_BY
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
 
 TESTIMONIAL_KIND = "testimonial"
-COLLECTION = "testimonial"
 KEY_CHARS = 16
 """A testimonial's record key is the first 16 hex digits of its ID."""
 MetricRow = tuple[str, str, str | None, str, str | None]

@@ -196,11 +196,6 @@ class OrderTotal:
         """What the buyer pays."""
         return self.gross_minor + self.rounding_minor
 
-    @property
-    def has_unknown_tax(self) -> bool:
-        """Whether any part of the total has no stated tax."""
-        return any(subtotal.tax.category is TaxCategory.UNKNOWN for subtotal in self.subtotals)
-
 
 def get_tax_rate(fields: TaxFields) -> TaxRate:
     """Return the tax that a listing or a quote line states."""

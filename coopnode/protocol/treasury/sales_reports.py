@@ -265,21 +265,6 @@ class AccountReconciliation:
     """Fees due from all members, by month and currency."""
 
 
-def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
-    """Cross-check all members' sales reports and compute the fees due. Pass every month since trading began."""
-    months = {account_key.month for entries in accounts.values() for account_key in entries}
-    monthly_rows = []
-    for month in months:
-        monthly_accounts = {
-            member_id: {key: entry for key, entry in member_entries.items() if key.month == month}
-            for member_id, member_entries in accounts.items()
-        }
-        monthly_rows += [
-            (month, *key, member_totals) for key, member_totals in compare_accounts(monthly_accounts).totals.items()
-        ]
-    return add_carried_fees(compare_accounts(accounts), monthly_rows)
-
-
 def add_carried_fees(
     reconciliation: AccountReconciliation,
     monthly_rows: Iterable[MonthlyTotalsRow],

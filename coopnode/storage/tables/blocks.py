@@ -52,12 +52,6 @@ class BlockTable(Table):
         """Return the batch of finalized blocks that ends with block number *slot*, or None."""
         return self._get(bytes, "SELECT data FROM blocks WHERE slot = ? AND slot > 0", (slot,))
 
-    def get_latest_up_to(self, slot: int) -> bytes | None:
-        """Return the latest batch of finalized blocks that ends at or before block number *slot*, or None."""
-        return self._get(
-            bytes, "SELECT data FROM blocks WHERE slot <= ? AND slot > 0 ORDER BY slot DESC LIMIT 1", (slot,)
-        )
-
     def save_term(self, term: TellerTermRow) -> None:
         """Insert or replace an elected set of tellers and the proof that it is legitimate."""
         row = (term.teller_epoch, term.base_epoch, term.proof_size, term.tellers, term.proof_steps)

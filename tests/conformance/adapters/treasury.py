@@ -7,6 +7,7 @@ from coopnode.protocol.messaging.messages import decode_direct_message
 from coopnode.protocol.treasury import journal, mandates, refunds, sales_reports
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
+from tests.support.reconciliation import reconcile_accounts
 
 
 def op_countersignatures(inputs: VectorInput) -> VectorOutput:
@@ -50,7 +51,7 @@ def op_journal(inputs: VectorInput) -> VectorOutput:
 
 
 def op_accounts(inputs: VectorInput) -> VectorOutput:
-    reconciled = sales_reports.reconcile_accounts(_parse_accounts(inputs))
+    reconciled = reconcile_accounts(_parse_accounts(inputs))
     return {
         "totals": [
             [

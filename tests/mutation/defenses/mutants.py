@@ -1385,7 +1385,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/modules/companies/test_purchases.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
         ),
         (
-            "        if reasons:",
+            "        if list_approval_reasons(tx, context, access, totals, self.row.cost_center, self.row):",
             "        if False:",
             "unit/modules/companies/test_purchases.py::test_higher_price_after_approval_needs_another_approval",
         ),
@@ -1401,7 +1401,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/shop/checkout.py",
         (
-            "company_checkout.TOKEN_FIELD in form or ",
+            "form.get(name) or ",
             "",
             "unit/modules/companies/test_account_pages.py::test_user_removed_in_mid_checkout_orders_nothing",
         ),
@@ -1409,7 +1409,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/shop/orders.py",
         (
-            "tx.table(CompanyTable).get_purchase(order_rows[0].cart_id)",
+            "await node.read(guest_hooks.find_business_checkout.run_until_result, order_rows[0].cart_id)",
             "None",
             "unit/modules/companies/test_account_pages.py::test_request_is_approved_and_shows_in_the_spend",
         ),

@@ -32,7 +32,6 @@ NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", 
 EXCLUDED = {"connection", "catalogs"}
 UNORDERED_METHODS = {
     "feed_sales.list_unreported",
-    "feeds.list_owned_keys",
     "goal_rooms.list_entries",
     "gossip_items.list_evidence",
     "messages.list_due_recipients",

@@ -24,6 +24,7 @@ from coopnode.protocol.treasury.sales_reports import (
 from coopnode.storage import Database, Transaction, open_database
 from coopnode.treasury import totals
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from tests.support.reconciliation import reconcile_accounts
 
 MEMBERS = [name * 20 for name in (b"a", b"b", b"c", b"d")]
 MONTHS = (202611, 202612, 202701)
@@ -69,7 +70,7 @@ def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: Acc
             item: {p: e for p, e in entries.items() if period.contains(p.month)}
             for item, entries in expected_accounts.items()
         }
-        actual, expected = LedgerSnapshot(tx, membership).reconcile(period), sales_reports.reconcile_accounts(in_period)
+        actual, expected = LedgerSnapshot(tx, membership).reconcile(period), reconcile_accounts(in_period)
         assert actual.totals == {
             key: item for key, item in sorted(expected.totals.items()) if item != sales_reports.MemberTotals()
         }

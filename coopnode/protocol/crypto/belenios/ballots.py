@@ -59,11 +59,6 @@ class _BallotFields(NamedTuple):
     owner_proof: bytes
 
 
-def get_ballot_size(question: Question) -> int:
-    """Return the size of every ballot for `question`: 800 bytes for yes/no, at most 8,800 for approval."""
-    return sum(_get_field_sizes(question))
-
-
 def get_credential(ballot: bytes) -> bytes:
     """Return the ballot's public credential. Ballots of different voters that share one must not be counted."""
     return ballot[:POINT_BYTES]

@@ -39,8 +39,6 @@ from coopnode.protocol.crypto.belenios.serialization import dump_json, split_fie
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 
 _HASH_BYTES = 32
-TRUSTEE_KEYS_BYTES = 2 * POINT_BYTES
-COMMITMENT_BYTES = _HASH_BYTES + PROOF_BYTES
 VERIFICATION_KEY_BYTES = POINT_BYTES + 2 * PROOF_BYTES
 COMPLAINT_BYTES = 1 + POINT_BYTES + PROOF_BYTES
 

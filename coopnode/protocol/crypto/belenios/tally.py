@@ -61,11 +61,6 @@ def split_encrypted_sum(question: Question, encrypted_sum: bytes) -> list[Cipher
     return decode_ciphertexts(data)
 
 
-def get_partial_decryption_size(question: Question) -> int:
-    """Return the size of every partial decryption for `question`: at most 3,232 bytes."""
-    return question.ciphertext_count * (POINT_BYTES + PROOF_BYTES) + PROOF_BYTES
-
-
 def make_partial_decryption(election: Election, encrypted_sum: bytes, key_share: bytes) -> bytes:
     """Apply a trustee's key share to a sum that the trustee has computed itself, and prove that it was done right."""
     secret = decode_scalar(key_share)

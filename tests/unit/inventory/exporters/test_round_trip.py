@@ -20,6 +20,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.totals import compute_total
+from tests.support.imported_listings import encode_records
 from tests.support.members import HYPOTHESIS_SETTINGS
 
 SHOP = ExportSeller("Mill & Söhne", "ab" * 20, "http://mill.example", 1_800_000_000_000)
@@ -92,7 +93,7 @@ def product_lists(draw: st.DrawFn) -> list[ImportedListing]:
                 listing["price_tiers"] = [list(step) for step in sorted(price[2].items())]
         products.append(ImportedListing(sku, cast(ListingRecord, listing), draw(STOCKS)))
     for item in products:
-        item.encode_records(0)  # Only valid listings are ever exported.
+        encode_records(item, 0)  # Only valid listings are ever exported.
     return products
 
 

@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coopnode.inventory.importers.reader import ImportedListing, UnreadableFileError, read_listings
+from tests.support.imported_listings import encode_records
 from tests.support.members import HYPOTHESIS_SETTINGS
 from tests.unit.inventory.importers.sample_files import EXAMPLES
 
@@ -50,7 +51,7 @@ def test_corrupt_file_does_not_crash_importer(
     with suppress(UnreadableFileError):
         for outcome in read_listings(damaged):
             if isinstance(outcome, ImportedListing):
-                outcome.encode_records(1)
+                encode_records(outcome, 1)
 
 
 @pytest.mark.parametrize("encoding", ["RTF-8", "utf-32", "gb2312"])

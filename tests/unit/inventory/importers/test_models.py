@@ -8,6 +8,7 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from tests.support.imported_listings import encode_records
 
 
 def test_listing_yields_listing_and_stock_records() -> None:
@@ -16,7 +17,7 @@ def test_listing_yields_listing_and_stock_records() -> None:
         {"title": "Bolt", "price_minor": 12, "currency": "EUR"},
         (ImportedStockLevel(quantity_milli=2500), ImportedStockLevel("yard", available=True)),
     )
-    encoded = imported.encode_records(1_700_000_000_000)
+    encoded = encode_records(imported, 1_700_000_000_000)
     assert [(collection, key) for collection, key, _ in encoded] == [
         ("listing", b"M8x40"),
         ("stock", b"M8x40\0"),
@@ -46,7 +47,7 @@ def test_listing_yields_listing_and_stock_records() -> None:
 )
 def test_invalid_listing_is_rejected(imported: ImportedListing, reason: RejectionReason) -> None:
     with pytest.raises(ProtocolError) as caught:
-        imported.encode_records(0)
+        encode_records(imported, 0)
     assert caught.value.reason is reason
 
 

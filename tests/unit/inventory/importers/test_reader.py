@@ -20,6 +20,7 @@ from coopnode.inventory.importers.reader import (
 )
 from coopnode.inventory.importers.tables import TableSource
 from coopnode.protocol.catalog import records
+from tests.support.imported_listings import encode_records
 from tests.unit.inventory.importers.sample_files import summarize_bad_rows
 
 STOCKS = Path(__file__).parents[4] / "examples" / "stocks"
@@ -54,7 +55,7 @@ def test_example_imports_without_invalid_rows(name: str) -> None:
         assert product.listing["gtin"].startswith("2")
         assert product.listing["price_minor"] > 0
         assert product.listing["category"]
-        for record in product.encode_records(1_700_000_000_000):
+        for record in encode_records(product, 1_700_000_000_000):
             records.decode_record(*record)
     assert len({product.listing["gtin"] for product in products}) == len(products)
 

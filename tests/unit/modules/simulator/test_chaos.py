@@ -17,6 +17,7 @@ from coopnode.modules.simulator.peer_sessions import SimulatedSync
 from coopnode.modules.simulator.scenarios.chaos import MAX_DUPLICATE_RATE, draw_fault_profile
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.protocol.p2p.messages import PongMessage
+from tests.support.scenario_checks import check_scenario
 
 SEEDS = range(20)
 
@@ -39,7 +40,7 @@ def make_parameters(seed: int, **overrides: Any) -> SimulationParameters:
 
 
 def get_violations(parameters: SimulationParameters) -> list[str]:
-    return runner.check_scenario(parameters)[1]
+    return check_scenario(parameters)[1]
 
 
 @pytest.mark.long

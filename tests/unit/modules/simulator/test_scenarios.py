@@ -21,6 +21,7 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.crypto.noise import CipherState
 from coopnode.protocol.limits import SESSION_TIMEOUT_MS
 from coopnode.protocol.p2p.session import PeerSession
+from tests.support.scenario_checks import check_scenario
 from tests.unit.modules.simulator.violations.scenario import ALL_SCENARIOS
 
 Result = dict[str, Any]
@@ -162,7 +163,7 @@ def test_silent_relay_is_replaced_late_without_the_short_timeout(monkeypatch: py
     """Control for the `relays` scenario."""
     monkeypatch.setattr("coopnode.modules.simulator.connection.CIRCUIT_SESSION_TIMEOUT_MS", SESSION_TIMEOUT_MS)
     params = apply_overrides(runner.get_default_parameters("relays"), SMALL_OVERRIDES["relays"])
-    assert runner.check_scenario(params)[1] == ["Replacing the failed relays took more than 30 s."]
+    assert check_scenario(params)[1] == ["Replacing the failed relays took more than 30 s."]
 
 
 def test_anti_entropy_converges_without_broadcast() -> None:
@@ -219,7 +220,7 @@ def test_on_path_attacker_succeeds_without_a_defense(defense: str, monkeypatch: 
     else:
         monkeypatch.setattr(PeerSession, "_build_transcript", lambda self, is_local_signer: b"same on any channel")
     params = apply_overrides(runner.get_default_parameters("on-path"), SMALL_OVERRIDES["on-path"])
-    _, violations = runner.check_scenario(params)
+    _, violations = check_scenario(params)
     assert any(message.startswith("Honest members were banned") for message in violations)
     assert any(message.startswith("The attacker read") for message in violations)
 

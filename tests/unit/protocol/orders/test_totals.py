@@ -80,8 +80,10 @@ def test_shipping_is_taxed_pro_rata() -> None:
 def test_unknown_tax_is_neither_zero_nor_exempt() -> None:
     total = compute_total([(make_line(100, 0), 1), (make_line(50), 1), (make_line(20, tax_category="E"), 1)])
     assert list_subtotals(total) == [("", 0, 50, 0), ("E", 0, 20, 0), ("Z", 0, 100, 0)]
-    assert total.has_unknown_tax
-    assert not compute_total([(make_line(100, 0), 1), (make_line(50), 0)]).has_unknown_tax
+    assert TaxCategory.UNKNOWN in [part.tax.category for part in total.subtotals]
+    assert TaxCategory.UNKNOWN not in [
+        part.tax.category for part in compute_total([(make_line(100, 0), 1), (make_line(50), 0)]).subtotals
+    ]
 
 
 def test_shipping_without_goods_has_unknown_tax() -> None:

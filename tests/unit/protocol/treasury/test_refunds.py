@@ -17,6 +17,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import refunds, sales, sales_reports
 from coopnode.protocol.treasury.sales import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
+from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.order_harness import START_MS, OrderHarness
 
@@ -164,7 +165,7 @@ def test_no_sequence_of_self_dealing_orders_raises_the_net_result(
 
     def compute_net_result(orders: Iterable[Order]) -> int:
         accounts = build_accounts(orders)
-        totals = sales_reports.reconcile_accounts(accounts).totals
+        totals = reconcile_accounts(accounts).totals
         shares = [
             allocate(accounts, basis, minor, reserve_bp, year) for year, minor in zip(YEARS, other_minor, strict=True)
         ]

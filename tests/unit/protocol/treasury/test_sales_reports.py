@@ -17,6 +17,7 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.treasury import sales_reports
 from coopnode.protocol.treasury.sales import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, GroupBuyFees, MemberTotals, SalesTotal
+from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 
 ANNA, BERT, CARA = (name * 20 for name in (b"a", b"b", b"c"))
@@ -53,7 +54,7 @@ sales_lists = st.lists(
 @FAST_SETTINGS
 @given(sales_lists)
 def test_honest_accounts_agree_and_add_up(sales: list[RecognizedSale]) -> None:
-    settlement = sales_reports.reconcile_accounts(make_ledgers(*sales))
+    settlement = reconcile_accounts(make_ledgers(*sales))
     assert settlement.discrepancies == ()
     for currency in ("EUR", "CHF"):
         currency_sales = [row for row in sales if row.currency == currency]
@@ -72,7 +73,7 @@ def test_sale_omitted_by_the_seller_is_disputed() -> None:
     first, second = make_sale(1, ANNA, BERT), make_sale(2, ANNA, BERT, 9_000)
     ledgers = make_ledgers(first, second)
     ledgers[ANNA] = sales_reports.build_account(ANNA, [first])
-    settlement = sales_reports.reconcile_accounts(ledgers)
+    settlement = reconcile_accounts(ledgers)
     (difference,) = settlement.discrepancies
     assert (difference.seller, difference.buyer, difference.month) == (ANNA, BERT, MONTH)
     assert difference.sold is not None
@@ -87,10 +88,10 @@ def test_forged_record_cannot_charge_another_member(
     sales: list[RecognizedSale], forged: list[int], is_new: bool
 ) -> None:
     ledgers = make_ledgers(*(sale for sale in sales if sale.net_minor >= 0))
-    honest = sales_reports.reconcile_accounts(ledgers).totals.get((ANNA, "EUR"), MemberTotals())
+    honest = reconcile_accounts(ledgers).totals.get((ANNA, "EUR"), MemberTotals())
     entry = AccountEntry(SalesTotal(forged[0], forged[1], 1, bytes(32)), SalesTotal(forged[2], forged[3], 1, bytes(32)))
     ledgers[BERT][AccountKey(MONTH + is_new, "EUR", ANNA)] = replace(entry, group_buy_fees=GroupBuyFees(*forged[4:]))
-    settlement = sales_reports.reconcile_accounts(ledgers)
+    settlement = reconcile_accounts(ledgers)
     totals = settlement.totals[ANNA, "EUR"]
     assert (totals.fee_minor, totals.sold_minor, totals.bought_minor) == (
         honest.fee_minor,
@@ -102,7 +103,7 @@ def test_forged_record_cannot_charge_another_member(
 
 def test_invented_returns_earn_no_credit() -> None:
     sales = make_sale(1, ANNA, CARA), make_sale(2, ANNA, ANNA, -(10**9)), make_sale(3, BERT, CARA, -(10**9))
-    totals = sales_reports.reconcile_accounts(make_ledgers(*sales)).totals
+    totals = reconcile_accounts(make_ledgers(*sales)).totals
     assert (totals[ANNA, "EUR"].fee_minor, totals[BERT, "EUR"].fee_minor) == (20, 0)
     assert [sales_reports.has_carried_fees(row) for row in (MemberTotals(fee_minor=-1), MemberTotals())] == [
         True,
@@ -121,21 +122,21 @@ def test_return_reported_only_by_seller_earns_no_credit() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, ANNA, CARA))
     ledgers[BERT] = {}
     ledgers[ANNA] = sales_reports.build_account(ANNA, [make_sale(2, ANNA, CARA), make_sale(3, ANNA, BERT, -1_000)])
-    assert sales_reports.reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 20
+    assert reconcile_accounts(ledgers).totals[ANNA, "EUR"].fee_minor == 20
 
 
 def test_same_sales_with_different_total_are_a_discrepancy() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT))
     ((place, entry),) = ledgers[ANNA].items()
     ledgers[ANNA] = {place: AccountEntry(replace(entry.sold, fee_minor=0))}
-    settlement = sales_reports.reconcile_accounts(ledgers)
+    settlement = reconcile_accounts(ledgers)
     assert (len(settlement.discrepancies), settlement.totals[ANNA, "EUR"].fee_minor) == (1, 0)
 
 
 def test_one_sided_sale_is_disputed() -> None:
     ledgers = make_ledgers(make_sale(1, ANNA, BERT), make_sale(2, BERT, CARA))
     ledgers[BERT] = sales_reports.build_account(BERT, [make_sale(2, BERT, CARA)])
-    (difference,) = sales_reports.reconcile_accounts(ledgers).discrepancies
+    (difference,) = reconcile_accounts(ledgers).discrepancies
     assert (difference.seller, difference.bought) == (ANNA, None)
 
 
@@ -193,7 +194,7 @@ def make_group_purchase(
 
 
 def test_shares_owe_no_fee_if_the_group_purchase_did() -> None:
-    settlement = sales_reports.reconcile_accounts(
+    settlement = reconcile_accounts(
         make_ledgers(
             make_group_purchase(1, ANNA, BERT, 3_000),
             make_share_sale(2, BERT, CARA, 2_000),
@@ -205,7 +206,7 @@ def test_shares_owe_no_fee_if_the_group_purchase_did() -> None:
 
 
 def test_shares_exceeding_the_group_purchase_owe_a_fee() -> None:
-    settlement = sales_reports.reconcile_accounts(
+    settlement = reconcile_accounts(
         make_ledgers(
             make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA), make_share_sale(3, BERT, CARA, 5_000)
         )
@@ -214,24 +215,22 @@ def test_shares_exceeding_the_group_purchase_owe_a_fee() -> None:
     assert settlement.fees == {(MONTH, "EUR"): 120}
     ledgers = make_ledgers(make_share_sale(1, BERT, CARA))
     ledgers[BERT] = {}
-    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
-        "a participant's claim is unproven"
-    )
+    assert reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, "a participant's claim is unproven"
     ledgers = make_ledgers(make_sale(1, ANNA, BERT, 500), make_share_sale(2, BERT, CARA))
     ledgers[BERT] = sales_reports.build_account(
         BERT, [make_group_purchase(1, ANNA, BERT, 10**6), make_share_sale(2, BERT, CARA)]
     )
-    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 10, (
+    assert reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 10, (
         "the offset is limited to what the seller owes"
     )
 
 
 def test_buyer_inventing_share_fees_is_reported() -> None:
     ledgers = make_ledgers(make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA))
-    assert sales_reports.reconcile_accounts(ledgers).discrepancies == ()
+    assert reconcile_accounts(ledgers).discrepancies == ()
     ((place, entry),) = ledgers[CARA].items()
     ledgers[CARA] = {place: replace(entry, group_buy_fees=replace(entry.group_buy_fees, bought_minor=10**9))}
-    (difference,) = sales_reports.reconcile_accounts(ledgers).discrepancies
+    (difference,) = reconcile_accounts(ledgers).discrepancies
     assert (difference.seller, difference.buyer) == (BERT, CARA)
 
 
@@ -239,11 +238,11 @@ def test_unrelated_returns_do_not_create_share_fees() -> None:
     before, returned = make_sale(1, ANNA, BERT, 5_000), make_sale(2, ANNA, BERT, -5_000)
     returned = replace(returned, at_ms=NOVEMBER_MS + 31 * DAY_MS)
     sales = [before, returned, make_group_purchase(3, ANNA, BERT, month=1), make_share_sale(4, BERT, CARA, month=1)]
-    assert sales_reports.reconcile_accounts(make_ledgers(*sales)).totals[BERT, "EUR"].fee_minor == 0
+    assert reconcile_accounts(make_ledgers(*sales)).totals[BERT, "EUR"].fee_minor == 0
     ledgers = make_ledgers(*sales, make_group_purchase(5, CARA, BERT, month=1))
     place = AccountKey(202612, "EUR", BERT)
     ledgers[ANNA][place] = AccountEntry(replace(ledgers[ANNA][place].sold, fee_minor=-(10**9)))
-    assert sales_reports.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
+    assert reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
         "a seller cannot reverse fees that others owe"
     )
 
@@ -256,11 +255,11 @@ def test_returns_do_not_create_share_fees() -> None:
 
 
 def test_group_purchase_and_shares_may_be_in_different_months() -> None:
-    before = sales_reports.reconcile_accounts(
+    before = reconcile_accounts(
         make_ledgers(make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA, month=1))
     )
     assert before.fees == {(202611, "EUR"): 20, (202612, "EUR"): 0}
-    after = sales_reports.reconcile_accounts(
+    after = reconcile_accounts(
         make_ledgers(make_share_sale(1, BERT, CARA), make_group_purchase(2, ANNA, BERT, month=1))
     )
     assert after.fees == {(202611, "EUR"): 20, (202612, "EUR"): 0}, "the fee is offset later"
@@ -272,10 +271,10 @@ def test_group_purchase_and_shares_may_be_in_different_months() -> None:
 def test_totals_of_disjoint_sales_are_additive(sales: list[RecognizedSale], others: list[RecognizedSale]) -> None:
     """The two sets use different currencies so that no trade appears in both."""
     others = [replace(item, currency="USD") for item in others]
-    combined = sales_reports.reconcile_accounts(make_ledgers(*sales, *others)).totals
+    combined = reconcile_accounts(make_ledgers(*sales, *others)).totals
     parts = {
-        **sales_reports.reconcile_accounts(make_ledgers(*sales)).totals,
-        **sales_reports.reconcile_accounts(make_ledgers(*others)).totals,
+        **reconcile_accounts(make_ledgers(*sales)).totals,
+        **reconcile_accounts(make_ledgers(*others)).totals,
     }
     assert combined == parts
     for item in combined.values():

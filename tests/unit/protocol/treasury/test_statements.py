@@ -13,6 +13,7 @@ from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
 from coopnode.protocol.treasury.sales import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
 from coopnode.protocol.treasury.statements import StatementRun
+from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS
 
 ANNA, BERT, CARA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c"))
@@ -32,9 +33,7 @@ def make_ledgers(*sales: RecognizedSale) -> Ledgers:
 
 
 def run_billing(ledgers: Ledgers, *journal_entries: JournalEntry) -> StatementRun:
-    return statements.build_statements(
-        ledgers, sales_reports.reconcile_accounts(ledgers), journal_entries, MONTH, MONTH
-    )
+    return statements.build_statements(ledgers, reconcile_accounts(ledgers), journal_entries, MONTH, MONTH)
 
 
 def make_journal_entry(
@@ -147,5 +146,5 @@ def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
         },
         buyer: {AccountKey(202612, "EUR", seller): AccountEntry(billed_purchases=BilledAmounts(50, 900))},
     }
-    run = statements.build_statements(accounts, sales_reports.reconcile_accounts({}), [], 202612, 202612)
+    run = statements.build_statements(accounts, reconcile_accounts({}), [], 202612, 202612)
     assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())

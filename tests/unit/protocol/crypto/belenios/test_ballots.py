@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from coopnode.protocol.crypto.belenios.ballots import check_ballot, get_ballot_size, get_credential, make_ballot
+from coopnode.protocol.crypto.belenios.ballots import check_ballot, get_credential, make_ballot
 from coopnode.protocol.crypto.belenios.election import (
     Election,
     Question,
@@ -47,7 +47,7 @@ def test_every_choice_is_valid_and_has_the_same_size(
     for choice in choices:
         ballot = cast_ballot(election, 0, choice)
         check_ballot(election, OWNER, ballot)
-        assert len(ballot) == get_ballot_size(question) == size
+        assert len(ballot) == size
 
 
 def test_number_of_answers_is_limited() -> None:

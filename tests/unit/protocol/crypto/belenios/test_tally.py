@@ -26,7 +26,7 @@ PARTIALS = TRUSTEES.decrypt(ELECTION, SUM, range(5))
 def test_honest_partial_decryptions_are_valid() -> None:
     for index, partial in PARTIALS.items():
         tally.check_partial_decryption(ELECTION, SUM, KEYS[index], partial)
-        assert len(partial) == tally.get_partial_decryption_size(QUESTION) == 352
+        assert len(partial) == 352
 
 
 def test_sum_does_not_depend_on_order() -> None:

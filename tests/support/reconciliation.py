@@ -1,0 +1,28 @@
+"""Reconcile all sales reports at once, which a node does month by month."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from coopnode.protocol.treasury.sales_reports import (
+    AccountEntry,
+    AccountKey,
+    AccountReconciliation,
+    add_carried_fees,
+    compare_accounts,
+)
+
+
+def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]) -> AccountReconciliation:
+    """Cross-check all members' sales reports and compute the fees due. Pass every month since trading began."""
+    months = {account_key.month for entries in accounts.values() for account_key in entries}
+    monthly_rows = []
+    for month in months:
+        monthly_accounts = {
+            member_id: {key: entry for key, entry in member_entries.items() if key.month == month}
+            for member_id, member_entries in accounts.items()
+        }
+        monthly_rows += [
+            (month, *key, member_totals) for key, member_totals in compare_accounts(monthly_accounts).totals.items()
+        ]
+    return add_carried_fees(compare_accounts(accounts), monthly_rows)

@@ -1,0 +1,19 @@
+"""Run the simulator's scenarios for their invariants alone."""
+
+from __future__ import annotations
+
+from coopnode.modules.simulator.invariants import check_invariants
+from coopnode.modules.simulator.metrics import SimulationMetrics
+from coopnode.modules.simulator.parameters import SimulationParameters, validate_parameters
+from coopnode.modules.simulator.runner import SCENARIOS, get_default_parameters
+
+
+def check_scenario(params: SimulationParameters) -> tuple[SimulationMetrics, list[str]]:
+    """Run a scenario without timing it; return its metrics and invariant violations.
+
+    Raises InvalidSimulationError.
+    """
+    get_default_parameters(params.scenario)
+    validate_parameters(params)
+    _, metrics = SCENARIOS[params.scenario].run(params)
+    return metrics, check_invariants({"nodes": params.nodes, **metrics})
