@@ -20,13 +20,14 @@ from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
-from coopnode.sales.cart import checkout
+from coopnode.sales.cart import checkout, guest_retention
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.guests.rpc_schemas import EraseGuestData
 from coopnode.sales.orders import loading
 from coopnode.sales.orders.operations import load_order
 from coopnode.storage import Transaction
 from tests.support.companies import ADDRESS
+from tests.support.module_hooks import list_obligations
 from tests.support.notifications import list_queued_emails
 from tests.support.rpc import rpc
 from tests.unit.modules.companies.company_environment import (
@@ -194,3 +195,16 @@ def test_operator_erases_a_user_without_the_company_and_can_close_it(env: Compan
     assert execute("bert", rpc(CloseCompany), company=hosted["id"])["companies"] == []
     execute("bert", rpc(EraseGuestData), email=ADMIN)
     assert [sale["status"] for sale in env.list_sales()] == ["accepted"]
+
+
+def test_company_keeps_the_module_enabled_and_its_users_from_expiring(
+    env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    context = env.shop.net["bert"].context
+    assert list_obligations(context, "companies") == ["Company accounts: 1"]
+    env.call(users.remove_user, env.company.account_id, RITA)
+    monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
+    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, context)))
+    assert env.call(lambda tx, _: [email for email in (ADMIN, ABE, RITA) if tx.buyer_users.find(email)]) == [ADMIN, ABE]
+    env.act(transfer.close_company, env.user_ids[ADMIN])
+    assert list_obligations(context, "companies") == []

@@ -24,6 +24,7 @@ from coopnode.node.registry import get_job_kind
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support import cxml
 from tests.support.companies import get_user
+from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
 from tests.unit.modules.companies.company_environment import (
     ADMIN,
@@ -262,3 +263,14 @@ def test_rounding_is_tolerated_only_up_to_one_percent() -> None:
     assert carts.is_price_covered(Decimal("2.3349"), Decimal("2.33"), "EUR")
     assert not carts.is_price_covered(Decimal("2.3364"), Decimal("2.33"), "EUR")
     assert not carts.is_price_covered(Decimal("0.0249"), Decimal("0.02"), "EUR")
+
+
+def test_open_orders_are_obligations_and_are_deleted_with_the_company(env: CompanyEnvironment) -> None:
+    context = env.shop.net["bert"].context
+    assert list_obligations(context, "punchout") == []
+    send(env, write_items(env))
+    assert list_obligations(context, "punchout") == ["Open orders: 2"]
+    env.act(transfer.close_company, env.user_ids[ADMIN])
+    assert list_obligations(context, "punchout") == []
+    assert env.call(lambda tx, _: tx.table(PunchOutTable).get_connection(env.company.account_id)) is None
+    assert attempt(env, b"") is None

@@ -14,6 +14,8 @@ from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs import requests
 from coopnode.modules.rfqs.rpc_schemas import CloseRfq, ListRfqQuotes, QuoteRfq, RfqView, SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.cart import guest_retention
+from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
 from tests.unit.modules.companies.company_environment import (
     ABE,
@@ -126,3 +128,19 @@ def test_member_orders_a_quote_and_closes_the_others(env: CompanyEnvironment) ->
     assert shop.send_event("bert", rfq["answers"][0]["order"], "place_order")["total"]["minor"] == 2_440
     closed = shop.post.execute("bert", rpc(CloseRfq), rfq=rfq["id"])
     assert [answer["status"] for answer in closed["answers"]] == ["accepted", "canceled"]
+
+
+def test_open_request_is_an_obligation_and_its_quote_is_retained(
+    env: CompanyEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rfq, seller, home = send(env), env.shop.net["anna"].context, env.shop.net["bert"].context
+    assert list_obligations(seller, "rfqs") == ["Open requests: 1"]
+    assert list_obligations(home, "rfqs") == ["Open requests: 2"]
+    quote(env, "anna", FLOUR_LINE)
+    monkeypatch.setattr(guest_retention, "get_cutoffs_ms", lambda _: (2**60, 2**60))
+    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
+    assert [answer.status for answer in view(env, rfq).answers] == ["quoted"]
+    env.act(rfqs.close_rfq, env.user_ids[RITA], rfq)
+    assert list_obligations(seller, "rfqs") == list_obligations(home, "rfqs") == []
+    env.act(lambda tx, _: guest_retention.purge_expired_guests(MessageBox(tx, home)))
+    assert env.call(lambda tx, _: requests.list_rfqs(MessageBox(tx, home), env.company.account_id)) == []

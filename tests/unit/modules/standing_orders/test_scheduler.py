@@ -16,6 +16,7 @@ from click.testing import CliRunner
 from coopnode.accounts.buyers import order_history, personal_data
 from coopnode.cli import main
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.features import get_modules
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import transfer, users
@@ -29,10 +30,13 @@ from coopnode.modules.standing_orders.rpc_schemas import (
 )
 from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node.registry import get_job_kind
-from coopnode.sales.cart import checkout
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.sales.cart import checkout, guest_retention
 from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.companies import get_user
+from tests.support.module_hooks import list_obligations
 from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
 from tests.unit.modules.companies.company_environment import (
@@ -367,3 +371,19 @@ def test_unexpected_error_sets_the_order_aside_for_the_operator(site: Site, is_r
     notices = site.run_at("2027-03-29 04:02Z")
     assert site.list_sales() == ([FIRST, SECOND] if is_retried else [FIRST])
     assert ["technical problem" in text for _, _, text in notices] == ([] if is_retried else [True])
+
+
+def test_it_keeps_the_module_and_the_account_until_it_is_paused(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    def purge(tx: Transaction, context: NodeContext) -> int:
+        guest_retention.purge_expired_guests(MessageBox(tx, context))
+        return len(tx.table(StandingOrderTable).list_by_account(account_id))
+
+    site.start_as_consumer()
+    home, account_id = site.company.shop.net["bert"].context, site.company.call(get_user, CLARA).account_id
+    monkeypatch.setattr(guest_retention, "ACCOUNT_INACTIVE_DAYS", -1)
+    assert site.company.act(purge) == 1
+    assert list_obligations(home, "standing_orders") == ["Active standing orders: 1"]
+    site.company.act(operations.change_standing_order, ChangeStandingOrder(site.view().id, "pause"), site.user_id)
+    assert list_obligations(home, "standing_orders") == []
+    site.company.call(lambda tx, _: tx.modules.disable(get_modules()["standing_orders"]))
+    assert site.company.act(purge) == 0
